@@ -37,10 +37,7 @@ pub async fn readable(
 /// Whether an object that `filter` lets through is one `visitor` may list or, where it is asked for by name, get.
 async fn may_read(kind: Kind, namespace: &str, name: &str, filter: &Filter, visitor: &Visitor) -> Result<bool, Status> {
     let namespace = if kind.is_namespaced() { namespace } else { "" };
-    let get = Right::get(kind, namespace, name);
-    Ok(visitor.may(&get.of_all("")).await?
-        || (!namespace.is_empty() && visitor.may(&get.of_all(namespace)).await?)
-        || (is_named(filter, kind, name) && visitor.may(&get).await?))
+    visitor.may_see(&Right::get(kind, namespace, name), is_named(filter, kind, name)).await
 }
 
 /// Objects that a list may hold: those of a kind whose names begin with something. What only extension servers know is of one kind
@@ -84,12 +81,13 @@ pub async fn cut(
     if matches!(visitor, Visitor::Anybody { .. }) {
         return Ok(());
     }
+    let kinds: Vec<Listed> = Listed::all(extensions).collect();
     let mut kept = Vec::with_capacity(list.items.len());
     for row in std::mem::take(&mut list.items) {
         let Subject { kind, namespace, name, .. } = &row.object;
         // Two servers may have kinds of one name: then the right to both is needed.
         let mut may = None;
-        for of in Listed::all(extensions).filter(|of| of.is_called(kind)) {
+        for of in kinds.iter().filter(|of| of.is_called(kind)) {
             let name = format!("{}{name}", of.prefix);
             may = Some(may != Some(false) && may_read(of.kind, namespace, &name, filter, visitor).await?);
         }

@@ -114,6 +114,17 @@ impl Visitor {
         self.may(&Right::to("get", kind, &object.namespace, &object.name)).await
     }
 
+    /// Whether they may be told of an object that stands among others: they may list it or, where it `is_named` in their question,
+    /// `get` it.
+    ///
+    /// # Errors
+    /// `UNAVAILABLE` when the API server can't be asked.
+    pub async fn may_see(&self, get: &Right, is_named: bool) -> Result<bool, Status> {
+        Ok(self.may(&get.of_all("")).await?
+            || (!get.namespace.is_empty() && self.may(&get.of_all(&get.namespace)).await?)
+            || (is_named && self.may(get).await?))
+    }
+
     /// Refuses who doesn't have `right`.
     ///
     /// # Errors

@@ -1,10 +1,7 @@
 //! Who may be told what would come of manifests: whoever may apply them learns it in any case. Of what others have they hear
 //! no more than they may read.
 
-use std::collections::BTreeMap;
-
 use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::explain::report::Subject;
 use gateway_shared::preview::report::Preview;
 use tonic::Status;
 
@@ -37,17 +34,16 @@ pub async fn covered(mut preview: Preview, visitor: &Visitor) -> Result<Preview,
     if matches!(visitor, Visitor::Anybody { .. }) {
         return Ok(preview);
     }
-    let mut known = Known { visitor, may: BTreeMap::new() };
     let before = preview.findings.len() + preview.statuses.len();
     let mut findings = Vec::new();
     for judged in std::mem::take(&mut preview.findings) {
-        if known.sees(&judged.finding.object).await? {
+        if visitor.may_get(&judged.finding.object).await? {
             findings.push(judged);
         }
     }
     let mut statuses = Vec::new();
     for change in std::mem::take(&mut preview.statuses) {
-        if known.sees(&change.object).await? {
+        if visitor.may_get(&change.object).await? {
             statuses.push(change);
         }
     }
@@ -56,14 +52,14 @@ pub async fn covered(mut preview: Preview, visitor: &Visitor) -> Result<Preview,
         preview.hidden.push("what changes about objects that you may not get".to_owned());
     }
     for change in &mut preview.requests {
-        let sees_gateway = known.sees(&change.gateway).await?;
+        let sees_gateway = visitor.may_get(&change.gateway).await?;
         if !sees_gateway {
             change.gateway.namespace.clear();
             "a Gateway that you may not get".clone_into(&mut change.gateway.name);
         }
         for ending in [&mut change.before, &mut change.after] {
             let Some(route) = &ending.route else { continue };
-            if !known.sees(route).await? {
+            if !visitor.may_get(route).await? {
                 (ending.route, ending.rule) = (None, None);
                 "what the Route of somebody else answers".clone_into(&mut ending.answer);
                 ending.differs.clear();
@@ -76,23 +72,6 @@ pub async fn covered(mut preview: Preview, visitor: &Visitor) -> Result<Preview,
         preview.hidden.push("what proxies are sent: that takes the right to list secrets in all namespaces".to_owned());
     }
     Ok(preview)
-}
-
-/// What is known of the visitor's rights.
-struct Known<'v> {
-    visitor: &'v Visitor,
-    may: BTreeMap<Subject, bool>,
-}
-
-impl Known<'_> {
-    async fn sees(&mut self, object: &Subject) -> Result<bool, Status> {
-        if let Some(may) = self.may.get(object) {
-            return Ok(*may);
-        }
-        let may = self.visitor.may_get(object).await?;
-        self.may.insert(object.clone(), may);
-        Ok(may)
-    }
 }
 
 #[cfg(test)]

@@ -21,11 +21,8 @@ pub async fn sees(visitor: &Visitor, object: &Subject, named: Option<&Subject>) 
         return Ok(true);
     }
     let Some(kind) = ObjectKind::named(&object.kind) else { return Ok(false) };
-    let resource = (kind.names().group, kind.names().plural);
     let is_named = named.is_some_and(|named| named.kind == object.kind && named.key() == object.key());
-    Ok(visitor.may(&Right::list_of(resource, "")).await?
-        || (!object.namespace.is_empty() && visitor.may(&Right::list_of(resource, &object.namespace)).await?)
-        || (is_named && visitor.may_get(object).await?))
+    visitor.may_see(&Right::to("get", kind, &object.namespace, &object.name), is_named).await
 }
 
 /// `sample` without the traffic of objects that `visitor`, who asked for `named`, may not see.

@@ -8,11 +8,9 @@ use std::time::Duration;
 use futures::{StreamExt as _, stream};
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::explain::facts::concern::{self, Concern};
-use gateway_shared::explain::filter::Filter;
 use gateway_shared::explain::question::{Kind, Question};
 use gateway_shared::explain::report::Subject;
 use gateway_shared::explain::{proxies, resolve};
-use gateway_shared::gatewayapi::decision::RouteKind;
 use gateway_shared::inspect::levels::{LogLevelList, requests};
 use gateway_shared::inspect::representation::representation;
 use gateway_shared::inspect::resources::{self, ResourceList};
@@ -32,7 +30,7 @@ use super::explain_service::{ExplainService, about, json, question};
 use crate::access::rights::Right;
 use crate::access::{Visitor, listing, running, seeing};
 use crate::evidence::levels::{Changes, configured_of};
-use crate::evidence::traffic::Counting;
+use crate::evidence::traffic::{Counting, counted};
 use crate::translation::Translated;
 
 /// The shortest time between two looks at what proxies count.
@@ -107,8 +105,7 @@ async fn concern_of(
     let objects = match target {
         Some((kind, object)) => vec![(*kind, kind.key(&object.namespace, &object.name))],
         None => {
-            let kinds = RouteKind::ALL.into_iter().map(Kind::Route).chain([Kind::Gateway]);
-            let filter = Filter { objects: kinds.map(|kind| (kind, None)).collect(), ..Filter::default() };
+            let filter = counted();
             let all = about(translated, |facts| concern::objects(facts, &filter));
             listing::readable(all, &filter, visitor).await?
         }

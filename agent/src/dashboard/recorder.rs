@@ -5,14 +5,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use gateway_shared::explain::facts::concern::{self, Concern};
-use gateway_shared::explain::filter::Filter;
-use gateway_shared::explain::question::Kind;
-use gateway_shared::gatewayapi::decision::RouteKind;
 use gateway_shared::inspect::traffic::{Sample, Traffic};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::api::explain_service::{ExplainService, about};
-use crate::evidence::traffic::Counting;
+use crate::evidence::traffic::{Counting, counted};
 
 /// How long one step is, and how many are kept: a quarter of an hour.
 const STEP: Duration = Duration::from_secs(10);
@@ -31,12 +28,6 @@ struct Recording {
     looked: Option<Instant>,
     /// It ends when the pages do.
     counting: Option<AbortOnDropHandle<()>>,
-}
-
-/// The kinds that traffic is counted for.
-pub(super) fn counted() -> Filter {
-    let kinds = RouteKind::ALL.into_iter().map(Kind::Route).chain([Kind::Gateway]);
-    Filter { objects: kinds.map(|kind| (kind, None)).collect(), ..Filter::default() }
 }
 
 impl Recorder {

@@ -8,13 +8,14 @@ use axum::Extension;
 use axum::response::Html;
 use gateway_shared::explain::report::Subject;
 use gateway_shared::explain::words::age;
-use gateway_shared::inspect::traffic::{Flow, Place, Silent, Traffic, Unit};
+use gateway_shared::inspect::traffic::{Flow, Place, Silent, Traffic, Unit, share};
 use maud::{Markup, PreEscaped, html};
 
 use super::asker::{Asker, Refused};
 use super::frame::{Tab, frame, hidden, mark, named};
-use super::recorder::{Recorder, counted};
+use super::recorder::Recorder;
 use crate::access::{listing, seeing};
+use crate::evidence::traffic::counted;
 
 /// The size of a chart.
 const WIDTH: usize = 180;
@@ -123,12 +124,6 @@ fn line(place: &Place, course: &Course<'_>) -> Markup {
             td role="cell" { (PreEscaped(chart(course, &format!("{count} {unit}, {errors} of them errors")))) }
         }
     }
-}
-
-/// `2.1 %`; less than a tenth of a percent is still something.
-fn share(part: u64, whole: u64) -> String {
-    let permille = part.saturating_mul(1000) / whole.max(part).max(1);
-    if permille == 0 { "< 0.1 %".to_owned() } else { format!("{}.{} %", permille / 10, permille % 10) }
 }
 
 /// A bar a step: what went well, and on top of it what didn't.

@@ -11,6 +11,9 @@ use futures::future::join_all;
 use gateway_shared::explain::facts::Facts;
 use gateway_shared::explain::facts::concern::{Clusters, Concern};
 use gateway_shared::explain::facts::sources::Sources;
+use gateway_shared::explain::filter::Filter;
+use gateway_shared::explain::question::Kind;
+use gateway_shared::gatewayapi::decision::RouteKind;
 use gateway_shared::inspect::behind::{Figures, Names};
 use gateway_shared::inspect::traffic::{Counted, Counts, Sample};
 use gateway_shared::pipeline::Outcome;
@@ -40,6 +43,13 @@ const OF_LISTENER: &str = "http%5C.https%3F-[0-9]%2B%5C.downstream_rq_(completed
 pub struct Counting {
     open: HashMap<String, Admin>,
     names: HashMap<Arc<str>, (String, Arc<Names>)>,
+}
+
+/// The objects that traffic is counted for.
+#[must_use]
+pub fn counted() -> Filter {
+    let kinds = RouteKind::ALL.into_iter().map(Kind::Route).chain([Kind::Gateway]);
+    Filter { objects: kinds.map(|kind| (kind, None)).collect(), ..Filter::default() }
 }
 
 impl Witnesses {

@@ -21,7 +21,7 @@ pub mod subject;
 mod subjects;
 pub mod words;
 
-use facts::{Facts, usage};
+use facts::Facts;
 use question::{Kind, Question};
 use report::{Became, Report};
 
@@ -36,10 +36,7 @@ pub fn explain(question: &Question, facts: &Facts<'_>) -> Report {
     let key = &resolve(facts, *kind, key);
     let subject = facts.subject_of(*kind, key);
     let layers = match kind {
-        Kind::Used(kind) => {
-            let users = usage::users(facts, *kind).remove(key).unwrap_or_default();
-            subjects::used::layers(facts, *kind, key, &users)
-        }
+        Kind::Used(kind) => subjects::used::layers(facts, *kind, key),
         kind => subjects::layers(facts, *kind, key),
     };
     let layers = match layers {

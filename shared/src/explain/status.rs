@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::extension_kind::{EXTENSION, is_typed};
 use super::facts::sources::{self, broken, named};
-use super::facts::{Facts, NO_AGENT, usage};
+use super::facts::{Facts, NO_AGENT};
 use super::filter::Filter;
 use super::findings as catalogue;
 use super::question::Kind;
@@ -186,11 +186,10 @@ pub fn status(facts: &Facts<'_>, filter: &Filter) -> StatusList {
         }
     }
     for kind in filter.used() {
-        let (mut users, name) = (usage::users(facts, kind), kind.names().kind);
+        let name = kind.names().kind;
         for key in resources.keys(name) {
             let is_wanted = resources.metadata(name, &key).is_some_and(|it| filter.wants(Kind::Used(kind), it));
-            let users = users.remove(&key).unwrap_or_default();
-            let layers = is_wanted.then(|| used::layers(facts, kind, &key, &users)).flatten();
+            let layers = is_wanted.then(|| used::layers(facts, kind, &key)).flatten();
             items.extend(layers.map(|layers| row(facts.subject(name, &key), String::new(), layers)));
         }
     }

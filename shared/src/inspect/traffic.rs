@@ -291,6 +291,13 @@ impl std::fmt::Display for Place {
     }
 }
 
+/// `2.1 %`; less than a tenth of a percent is still something.
+#[must_use]
+pub fn share(part: u64, whole: u64) -> String {
+    let permille = part.saturating_mul(1000) / whole.max(part).max(1);
+    if permille == 0 { "< 0.1 %".to_owned() } else { format!("{}.{} %", permille / 10, permille % 10) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -13,7 +13,7 @@ use prost::Message as _;
 use super::report::Backend;
 use crate::explain::facts::Facts;
 use crate::explain::facts::evidence::{AdminFacts, Ailing, Ailment, Known};
-use crate::explain::facts::provenance::named_in;
+use crate::explain::facts::localities::named_in;
 use crate::explain::layers::endpoints::{ailing, in_words};
 use crate::xds::table::{ResourceType, Table};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use comfy_table::Cell;
-use gateway_shared::inspect::traffic::{Flow, Latency, Place, Traffic, Unit};
+use gateway_shared::inspect::traffic::{Flow, Latency, Place, Traffic, Unit, share};
 
 use super::resources::silent;
 use crate::render::style::{Mark, Style};
@@ -89,12 +89,6 @@ fn cells(flow: &Flow, history: &History, style: &Style, wide: bool) -> Vec<Cell>
 /// `12`, `0.4`.
 fn decimal(value: f64) -> String {
     if value >= 10.0 || value == 0.0 { format!("{value:.0}") } else { format!("{value:.1}") }
-}
-
-/// `2.1 %`; less than a tenth of a percent is still something.
-fn share(part: u64, whole: u64) -> String {
-    let permille = part.saturating_mul(1000) / whole.max(part).max(1);
-    if permille == 0 { "< 0.1 %".to_owned() } else { format!("{}.{} %", permille / 10, permille % 10) }
 }
 
 /// `76 ms`, `1.2 s`.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::Facts;
 use super::provenance::{clusters, fleets_of, gatekeepers, has_counted, is_counted, only_cluster};
-use super::usage::{users, ways_to};
+use super::usage::Usage;
 use crate::api::kubernetes::metadata::{Object as _, ObjectKey};
 use crate::explain::filter::Filter;
 use crate::explain::question::{Kind, Question};
@@ -96,11 +96,11 @@ pub fn of_objects(facts: &Facts<'_>, objects: impl IntoIterator<Item = (Kind, Ob
                 fleets.iter().for_each(|ir_key| add(ir_key, Clusters::Named(limiter.iter().cloned().collect())));
             }
             Kind::Used(kind) => {
-                let clusters = ways_to(facts, kind, &key).clusters;
-                clusters.into_iter().for_each(|(ir_key, pieces)| add(&ir_key, Clusters::Named(pieces.clusters)));
-                let users = users(facts, kind).remove(&key).unwrap_or_default();
+                let usages = facts.usages(kind);
+                let Some(Usage { users, clusters, .. }) = usages.get(&key) else { continue };
+                clusters.iter().for_each(|(ir_key, names)| add(ir_key, Clusters::Named(names.clone())));
                 let users: Vec<(Kind, ObjectKey)> =
-                    users.into_iter().filter_map(|(kind, key)| Some((Kind::of(kind)?, key))).collect();
+                    users.iter().filter_map(|(kind, key)| Some((Kind::of(*kind)?, key.clone()))).collect();
                 let fleets = of_objects(facts, users).into_keys();
                 fleets.for_each(|ir_key| add(&ir_key, Clusters::Named(BTreeSet::new())));
             }

@@ -1,10 +1,11 @@
 //! What stands behind a cluster, in the groups that discovery tells: each has the endpoints of one object.
 
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
+use envoy_types::pb::envoy::config::core::v3::Metadata;
 use envoy_types::pb::envoy::config::endpoint::v3::ClusterLoadAssignment;
+use envoy_types::pb::google::protobuf::value::Kind as Value;
 use prost::Message as _;
 
-use super::provenance::named_in;
 use crate::explain::report::Subject;
 use crate::xds::table::{ResourceType, Table};
 
@@ -37,4 +38,23 @@ pub fn localities(table: &Table, cluster: &str) -> Vec<Locality> {
         Some(Locality { region, object, port, endpoints: group.lb_endpoints.len() })
     });
     known.collect()
+}
+
+/// The object that metadata of ours names, with its port.
+pub(crate) fn named_in(metadata: &Metadata) -> Option<(Subject, Option<String>)> {
+    let resources = metadata.filter_metadata.get("envoy-gateway")?.fields.get("resources")?.kind.as_ref()?;
+    let Value::ListValue(resources) = resources else { return None };
+    let Some(Value::StructValue(object)) = resources.values.first()?.kind.as_ref() else { return None };
+    let text = |field: &str| match object.fields.get(field)?.kind.as_ref()? {
+        Value::StringValue(text) => Some(text.clone()),
+        _ => None,
+    };
+    let object = Subject {
+        kind: text("kind")?,
+        namespace: text("namespace")?,
+        name: text("name")?,
+        generation: None,
+        origin: None,
+    };
+    Some((object, text("sectionName")))
 }

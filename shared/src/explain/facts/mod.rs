@@ -34,6 +34,7 @@ use index::Index;
 use mentions::{AllMentions, Mentions};
 use nameable::Nameable;
 use origins::Sources;
+use usage::Usage;
 
 /// What answers are made from.
 pub struct Facts<'a> {
@@ -45,6 +46,8 @@ pub struct Facts<'a> {
     pub live: Option<&'a LiveEvidence>,
     /// By IR key: which resource of the fleet holds what. Filled as it is asked for.
     indexes: RefCell<BTreeMap<Arc<str>, Rc<Index>>>,
+    /// By kind: what its objects are used for. Filled as it is asked for.
+    usages: RefCell<BTreeMap<ObjectKind, Rc<BTreeMap<ObjectKey, Usage>>>>,
     /// Where objects for extension servers turn up, once somebody asks.
     mentions: OnceCell<AllMentions>,
     /// Which objects advice may name.
@@ -63,6 +66,7 @@ impl<'a> Facts<'a> {
             sources,
             live,
             indexes: RefCell::new(BTreeMap::new()),
+            usages: RefCell::new(BTreeMap::new()),
             mentions: OnceCell::new(),
             nameable: Nameable::Everything,
         }
@@ -77,6 +81,11 @@ impl<'a> Facts<'a> {
     /// Those of `keys`, objects of `resource`, that advice may name.
     pub(crate) fn nameable(&self, resource: &str, keys: impl Iterator<Item = ObjectKey>) -> Vec<ObjectKey> {
         keys.filter(|key| self.nameable.allows(resource, &key.namespace)).collect()
+    }
+
+    /// Whether an answer may name an object.
+    pub(super) fn may_name(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
+        self.nameable.allows(kind.names().plural, &key.namespace)
     }
 
     /// The object whose name is most like that of `key`, which isn't there: of the same kind and namespace, and one that
@@ -166,6 +175,18 @@ impl<'a> Facts<'a> {
     /// Where an object turns up that only extension servers know.
     pub(super) fn mentions(&self, object: &Written) -> Mentions {
         self.mentions.get_or_init(|| AllMentions::of(self.outcome)).about(object)
+    }
+
+    /// What the objects of `kind` are used for, by their keys; those that aren't used are missing.
+    pub(super) fn usages(&self, kind: ObjectKind) -> Rc<BTreeMap<ObjectKey, Usage>> {
+        if let Some(known) = self.usages.borrow().get(&kind) {
+            return Rc::clone(known);
+        }
+        let tables =
+            self.outcome.translation.fleets.keys().filter_map(|ir_key| Some((ir_key, self.table(ir_key).ok()?)));
+        let usages = Rc::new(usage::of_all(kind, &self.outcome.resources, tables));
+        self.usages.borrow_mut().insert(kind, Rc::clone(&usages));
+        usages
     }
 
     /// Which resource of the fleet holds what.

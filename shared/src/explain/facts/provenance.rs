@@ -3,9 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use envoy_types::pb::envoy::config::core::v3::Metadata;
-use envoy_types::pb::google::protobuf::value::Kind as Value;
-
 use super::Facts;
 use super::mentions::Reference;
 use crate::api::gateway_api::gateway::listener_set::ListenerSet;
@@ -51,25 +48,6 @@ pub(crate) fn origin(facts: &Facts<'_>, name: &str) -> Option<(Subject, Option<u
     let kind = Kind::parse(steps.next()?)?;
     let key = ObjectKey::new(steps.next()?, steps.next()?);
     Some((facts.subject(kind.kind(), &key), rule_of(name)))
-}
-
-/// The object that metadata of ours names, with its port.
-pub(crate) fn named_in(metadata: &Metadata) -> Option<(Subject, Option<String>)> {
-    let resources = metadata.filter_metadata.get("envoy-gateway")?.fields.get("resources")?.kind.as_ref()?;
-    let Value::ListValue(resources) = resources else { return None };
-    let Some(Value::StructValue(object)) = resources.values.first()?.kind.as_ref() else { return None };
-    let text = |field: &str| match object.fields.get(field)?.kind.as_ref()? {
-        Value::StringValue(text) => Some(text.clone()),
-        _ => None,
-    };
-    let object = Subject {
-        kind: text("kind")?,
-        namespace: text("namespace")?,
-        name: text("name")?,
-        generation: None,
-        origin: None,
-    };
-    Some((object, text("sectionName")))
 }
 
 /// What a Route became through `parents`.

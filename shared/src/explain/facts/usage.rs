@@ -1,64 +1,67 @@
-//! Who refers to an object that serves nothing by itself, and which clusters lead to it.
+//! Of objects that serve nothing by themselves: who refers to each, and which clusters lead there. It is found out for all of a kind
+//! at once, since that takes a look at everything.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::Facts;
-use super::localities::localities;
-use super::provenance::Provenance;
+use super::localities::{Locality, localities};
 use crate::api::kinds::ObjectKind;
 use crate::api::kubernetes::metadata::ObjectKey;
+use crate::resources::Resources;
 use crate::resources::references::named_by;
-use crate::xds::table::ResourceType;
+use crate::xds::table::{ResourceType, Table};
+
+/// The kinds that requests are sent to.
+pub(in crate::explain) const BACKENDS: [ObjectKind; 3] =
+    [ObjectKind::Service, ObjectKind::ServiceImport, ObjectKind::Backend];
 
 /// Objects that refer to another one.
 pub(in crate::explain) type Users = BTreeSet<(ObjectKind, ObjectKey)>;
 
-/// By each object of `kind` that something refers to: what does.
-pub(in crate::explain) fn users(facts: &Facts<'_>, kind: ObjectKind) -> BTreeMap<ObjectKey, Users> {
-    let resources = &facts.outcome.resources;
-    let mut users: BTreeMap<ObjectKey, Users> = BTreeMap::new();
-    // Those of other groups refer to nothing that matters here.
+/// What one object is used for.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(in crate::explain) struct Usage {
+    /// The objects that refer to it.
+    pub(in crate::explain) users: Users,
+    /// The clusters that lead to it, by the IR key of the fleet.
+    pub(in crate::explain) clusters: BTreeMap<Arc<str>, BTreeSet<String>>,
+    /// Whether some of these lead to something else, too.
+    pub(in crate::explain) is_shared: bool,
+    /// How many endpoints it has in the cluster with most of them.
+    pub(in crate::explain) endpoints: usize,
+}
+
+/// The usage of each object of `kind` that is used, with what fleets are served.
+pub(super) fn of_all<'t>(
+    kind: ObjectKind,
+    resources: &Resources,
+    tables: impl Iterator<Item = (&'t Arc<str>, &'t Table)>,
+) -> BTreeMap<ObjectKey, Usage> {
+    let mut all: BTreeMap<ObjectKey, Usage> = BTreeMap::new();
+    // Objects of other groups refer to nothing that matters here.
     for row in ObjectKind::ALL.iter().filter(|row| row.names().group.starts_with("gateway.")) {
         for key in resources.keys(row.names().kind) {
             let Some(object) = resources.get(row.names().kind, &key) else { continue };
             for named in named_by(&object, kind) {
-                users.entry(named).or_default().insert((*row, key.clone()));
+                all.entry(named).or_default().users.insert((*row, key.clone()));
             }
         }
     }
-    users
-}
-
-/// What leads to an object.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in crate::explain) struct Ways {
-    /// The clusters, by fleet.
-    pub(in crate::explain) clusters: Provenance,
-    /// Whether these lead to nothing else.
-    pub(in crate::explain) is_alone: bool,
-    /// How many endpoints the object has in the cluster with most of them.
-    pub(in crate::explain) endpoints: usize,
-}
-
-/// The clusters that lead to the object `key` of `kind`.
-pub(in crate::explain) fn ways_to(facts: &Facts<'_>, kind: ObjectKind, key: &ObjectKey) -> Ways {
-    let subject = facts.subject(kind.names().kind, key);
-    let mut ways = Ways { is_alone: true, ..Ways::default() };
-    for ir_key in facts.outcome.translation.fleets.keys() {
-        let Ok(table) = facts.table(ir_key) else { continue };
+    for (ir_key, table) in tables.filter(|_| BACKENDS.contains(&kind)) {
         for cluster in table.of(ResourceType::Cluster).iter() {
-            let behind = localities(table, &cluster.name);
-            let (own, others): (Vec<_>, Vec<_>) = behind
-                .iter()
-                .partition(|group| (&group.object.kind, group.object.key()) == (&subject.kind, subject.key()));
-            if own.is_empty() {
-                continue;
+            let mut endpoints: BTreeMap<(String, ObjectKey), usize> = BTreeMap::new();
+            for Locality { object, endpoints: more, .. } in localities(table, &cluster.name) {
+                let key = ObjectKey::new(&object.namespace, &object.name);
+                *endpoints.entry((object.kind, key)).or_default() += more;
             }
-            ways.clusters.entry(Arc::clone(ir_key)).or_default().clusters.insert(cluster.name.to_string());
-            ways.is_alone &= others.is_empty();
-            ways.endpoints = ways.endpoints.max(own.iter().map(|group| group.endpoints).sum());
+            let is_shared = endpoints.len() > 1;
+            for ((_, key), count) in endpoints.into_iter().filter(|((of, _), _)| of == kind.names().kind) {
+                let usage = all.entry(key).or_default();
+                usage.clusters.entry(Arc::clone(ir_key)).or_default().insert(cluster.name.to_string());
+                usage.is_shared |= is_shared;
+                usage.endpoints = usage.endpoints.max(count);
+            }
         }
     }
-    ways
+    all
 }

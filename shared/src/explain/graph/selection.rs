@@ -7,7 +7,7 @@ use super::links::Links;
 use super::part::{Backend, Part};
 use crate::api::kubernetes::metadata::ObjectKey;
 use crate::api::written::{Target, TargetKind, Written, WrittenId, WrittenKind};
-use crate::explain::facts::{Facts, concern, provenance, usage};
+use crate::explain::facts::{Facts, concern, provenance};
 use crate::explain::filter::Filter;
 use crate::explain::question::Kind;
 use crate::gatewayapi::decision::{ParentDecision, ParentOutcome, RouteFragment, RouteKind};
@@ -85,8 +85,9 @@ impl Selection {
             Kind::Written(kind) => kind,
             // Its place is where it is used.
             Kind::Used(kind) => {
-                let users = usage::users(facts, kind).remove(key).unwrap_or_default();
-                let users = users.into_iter().filter_map(|(kind, key)| Some(Part::Object(Kind::of(kind)?, key)));
+                let usages = facts.usages(kind);
+                let users = usages.get(key).into_iter().flat_map(|usage| &usage.users);
+                let users = users.filter_map(|(kind, key)| Some(Part::Object(Kind::of(*kind)?, key.clone())));
                 return users.filter(|part| self.links.has(part)).collect();
             }
             _ => return vec![part],

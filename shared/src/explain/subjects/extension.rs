@@ -15,9 +15,8 @@ use crate::extension_server::{Answer, Question};
 const UNNAMED: &str = "a Route that you may not list";
 
 fn may_be_named(facts: &Facts<'_>, route: &Subject) -> bool {
-    let plural = ObjectKind::named(&route.kind).map(|kind| kind.names().plural).unwrap_or_default();
     let key = ObjectKey::new(&route.namespace, &route.name);
-    !facts.nameable(plural, std::iter::once(key)).is_empty()
+    ObjectKind::named(&route.kind).is_some_and(|kind| facts.may_name(kind, &key))
 }
 
 /// What a question is about, such as `route httproute/shop/checkout/rule/0`; nothing where that may not be named.

@@ -2,13 +2,15 @@
 //! that, and what proxies have of it.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use super::rule::warming_of;
 use crate::api::any_object::AnyObject;
 use crate::api::kinds::ObjectKind;
 use crate::api::kubernetes::metadata::{ObjectKey, Timestamp};
 use crate::explain::certificate::in_pem;
-use crate::explain::facts::usage::{Users, Ways, ways_to};
+use crate::explain::facts::provenance::{Pieces, Provenance};
+use crate::explain::facts::usage::{BACKENDS, Usage, Users};
 use crate::explain::facts::{Facts, concern, provenance, reference_at};
 use crate::explain::layers::{delivery, snapshot, warming};
 use crate::explain::question::Kind;
@@ -16,32 +18,22 @@ use crate::explain::report::{Finding, Layer, LayerName, Severity, Subject};
 use crate::explain::words::{age, count, list};
 use crate::resources::references::named_at;
 
-/// The kinds that requests are sent to.
-const BACKENDS: [ObjectKind; 3] = [ObjectKind::Service, ObjectKind::ServiceImport, ObjectKind::Backend];
-
 /// The kinds of which an agent in a cluster reads those alone that something refers to.
 const READ_BY_NAME: [ObjectKind; 2] = [ObjectKind::Secret, ObjectKind::ConfigMap];
 
-/// The layers of the object `key` of `kind`, which `users` refer to; nothing where there is none.
-pub(in crate::explain) fn layers(
-    facts: &Facts<'_>,
-    kind: ObjectKind,
-    key: &ObjectKey,
-    users: &Users,
-) -> Option<Vec<Layer>> {
+/// The layers of the object `key` of `kind`; nothing where there is none.
+pub(in crate::explain) fn layers(facts: &Facts<'_>, kind: ObjectKind, key: &ObjectKey) -> Option<Vec<Layer>> {
     let object = facts.outcome.resources.get(kind.names().kind, key);
-    if users.is_empty() {
+    let usages = facts.usages(kind);
+    let used = usages.get(key).filter(|usage| !usage.users.is_empty());
+    let Some(Usage { users, clusters, is_shared, endpoints }) = used else {
         let may_be_there = facts.live.is_some() && READ_BY_NAME.contains(&kind);
         return (object.is_some() || may_be_there).then(idle);
-    }
+    };
     let object = object?;
     let subject = facts.subject(kind.names().kind, key);
     // Whose names may not be told, their faults may not either.
-    let told: Users = users
-        .iter()
-        .filter(|(kind, key)| !facts.nameable(kind.names().plural, std::iter::once(key.clone())).is_empty())
-        .cloned()
-        .collect();
+    let told: Users = users.iter().filter(|(kind, key)| facts.may_name(*kind, key)).cloned().collect();
     let attachment = Layer::yes(LayerName::Attachment, in_words(facts, &told, users.len() - told.len()));
     let findings = complaints(facts, &told, kind, &subject);
     let fit = |summary: String| match findings.iter().find(|finding| finding.severity == Severity::Error) {
@@ -49,13 +41,14 @@ pub(in crate::explain) fn layers(
         None => Layer { findings: findings.clone(), ..Layer::yes(LayerName::Ir, summary) },
     };
     if BACKENDS.contains(&kind) {
-        let Ways { clusters, is_alone, endpoints } = ways_to(facts, kind, key);
+        let pieces = |clusters: &BTreeSet<String>| Pieces { clusters: clusters.clone(), ..Pieces::default() };
+        let clusters: Provenance = clusters.iter().map(|(ir_key, names)| (Arc::clone(ir_key), pieces(names))).collect();
         return Some(vec![
             attachment,
-            fit(format!("requests are sent to {}", count(endpoints, "endpoint"))),
+            fit(format!("requests are sent to {}", count(*endpoints, "endpoint"))),
             snapshot::layer(facts, &subject, &clusters),
             delivery::layer(facts, &subject, &clusters),
-            warming_of(facts, &subject, &clusters, is_alone),
+            warming_of(facts, &subject, &clusters, !is_shared),
         ]);
     }
     let asked = users.iter().filter_map(|(kind, key)| Some((Kind::of(*kind)?, key.clone())));
