@@ -16,10 +16,14 @@ pub fn on_request(stream: &mut Stream, kind: ResourceType, request: &DiscoveryRe
     let fresh = request.response_nonce.is_empty() || request.response_nonce == state.last_nonce;
     let answered = !request.response_nonce.is_empty() && !first;
     if first || fresh {
-        if first && !request.version_info.is_empty() {
+        let shift = state.subscription.replace(kind, &request.resource_names);
+        // Who asks by name may have dropped a resource since that version, and want it again (xDS protocol, "ACK/NACK and resource
+        // type instance version").
+        if !state.subscription.is_wildcard() {
+            state.resumes = None;
+        } else if first && !request.version_info.is_empty() {
             state.resumes = Some(request.version_info.clone());
         }
-        let shift = state.subscription.replace(kind, &request.resource_names);
         state.owes_answer |= shift.wildcard_began;
         stream.shift(kind, shift);
         stream.resume(kind);
@@ -35,7 +39,7 @@ pub fn on_request(stream: &mut Stream, kind: ResourceType, request: &DiscoveryRe
 }
 
 impl Stream {
-    /// A client that comes back with the version of what it asks for needs nothing.
+    /// A client that comes back with the version of all there is needs nothing.
     fn resume(&mut self, kind: ResourceType) {
         let Some(snapshot) = self.snapshot.clone() else { return };
         if let Some(state) = self.types.get_mut(&kind)

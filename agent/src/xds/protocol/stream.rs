@@ -150,7 +150,7 @@ pub(super) struct TypeState {
     pub(super) rejected: BTreeMap<Arc<str>, Rejected>,
     pub(super) suspects: VecDeque<Suspects>,
     pub(super) held: BTreeMap<Arc<str>, Hold>,
-    /// The version with which a SotW client came back, until it was compared with a snapshot.
+    /// The version with which a SotW client that wants everything came back, until it was compared with a snapshot.
     pub(super) resumes: Option<String>,
     pub(super) last_nonce: String,
 }
@@ -352,21 +352,11 @@ impl TypeState {
 
     /// Marks everything in which the client differs from `table`: on its first request, on the first snapshot.
     pub(super) fn compare_all(&mut self, table: &TypeTable) {
-        if let Some(version) = self.resumes.take() {
-            let mut view = TypeTable::default();
-            if self.subscription.is_wildcard() {
-                view = table.clone();
-            } else {
-                self.subscription.names().iter().filter_map(|name| table.get(name)).for_each(|it| {
-                    view.insert(Arc::clone(it));
-                });
-            }
-            if view.version_info() == version {
-                self.known = view;
-                self.owes_answer = false;
-                self.dirty.clear();
-                return;
-            }
+        if self.resumes.take().is_some_and(|version| version == table.version_info()) {
+            self.known = table.clone();
+            self.owes_answer = false;
+            self.dirty.clear();
+            return;
         }
         self.recognise(table);
         let known = std::mem::take(&mut self.known);

@@ -71,21 +71,34 @@ fn an_acknowledgement_is_not_answered() {
     assert_eq!(client.ack(Cluster), NONE);
 }
 
-/// A client that comes back with the current version and the same names gets nothing.
+/// A client that comes back with the current version gets no clusters; what it asks for by name it may lack all the same.
 #[test]
-fn a_reconnect_with_the_current_version_is_quiet() {
+fn a_reconnect_with_the_current_version_gets_only_what_it_names() {
     let mut client = client();
     client.publish(&["cluster a 1", "endpoints a 1", "endpoints b 1"]);
     client.ask(Cluster, &[]);
     client.ask(Endpoints, &["a"]);
     client.ack_all();
-    assert_eq!(client.reconnect(), NONE);
+    assert_eq!(client.reconnect(), ["endpoints +a"]);
     client.stream.snapshot = None;
     assert_eq!(client.reconnect(), NONE);
-    assert_eq!(client.publish(&["cluster a 1", "endpoints a 1"]), NONE);
+    assert_eq!(client.publish(&["cluster a 1", "endpoints a 1"]), ["endpoints +a"]);
+    client.ack_all();
     assert_eq!(client.publish(&["cluster a 1", "endpoints a 2"]), ["endpoints +a"]);
     client.ack_all();
     assert_eq!(client.publish(&["cluster a 2", "endpoints a 2"]), ["cluster +a"]);
+}
+
+/// The version of a client says nothing of what it has thrown away since.
+#[test]
+fn what_was_dropped_and_asked_for_again_comes_after_a_reconnect() {
+    let mut client = client();
+    client.publish(&["endpoints a 1"]);
+    client.ask(Endpoints, &["a"]);
+    client.ack_all();
+    client.change(Endpoints, &[], &["a"]);
+    client.ask(Endpoints, &["a"]);
+    assert_eq!(client.reconnect(), ["endpoints +a"]);
 }
 
 /// A client that comes back with another version gets all it asks for.
