@@ -144,8 +144,6 @@ fn update_fleets(
         let mut fleet = fleets::fleet(&view, plan);
         let mut reads = view.into_reads();
         reads.extend(plan_reads(plan));
-        reads.sort_unstable();
-        reads.dedup();
         for context in &mut fleet.gateways {
             let key = context.gateway.key();
             match cache.attachments.get(&key) {
@@ -165,7 +163,7 @@ fn update_fleets(
         for listener in &fleet.frame.http {
             cache.assembly.set_keep_order(&listener.core.name, listener.preserve_route_order);
         }
-        cache.fleets.put(Arc::clone(&plan.ir_key), Arc::new(fleet), reads);
+        cache.fleets.put(Arc::clone(&plan.ir_key), Arc::new(fleet), &reads);
     }
     forget_gone_fleets(&plans, changed, cache);
 }
@@ -237,7 +235,7 @@ fn update_routes(
         fragment.key = id.key.clone();
         if let Some(old) = old {
             if *old == fragment {
-                cache.routes.put(id, old, reads);
+                cache.routes.put(id, old, &reads);
                 continue;
             }
             fragment.keep_equal_pieces(&old);
@@ -249,7 +247,7 @@ fn update_routes(
         cache.assembly.insert(&fragment, |listener| keeps_order(attachments, &fragment, listener), touched);
         cache.last.policies.add(&decider, &fragment.policies);
         cache.last.routes.insert(id.clone(), Arc::clone(&fragment));
-        cache.routes.put(id, fragment, reads);
+        cache.routes.put(id, fragment, &reads);
     }
 }
 
@@ -322,7 +320,7 @@ fn with_routes(fleet: &Fleet, assembly: &Assembly) -> ir::xds::Xds {
             enable_grpc_stats.get_or_insert(true);
         }
     }
-    keep_client_certificate_if_used(&mut xds);
+    keep_client_certificate_if_used(&mut xds, assembly);
     for listener in &mut xds.tcp {
         listener.routes = assembly.tcp_routes(&listener.core.name);
         if let Some(tls) = &listener.tls {
@@ -339,14 +337,9 @@ fn with_routes(fleet: &Fleet, assembly: &Assembly) -> ir::xds::Xds {
 }
 
 /// Takes the proxies' certificate from a fleet that calls no service of the control plane.
-fn keep_client_certificate_if_used(xds: &mut ir::xds::Xds) {
+fn keep_client_certificate_if_used(xds: &mut ir::xds::Xds, assembly: &Assembly) {
     let Some(global) = &mut xds.global_resources else { return };
-    let calls = |route: &Arc<ir::route::http::HttpRoute>| {
-        let limit = route.traffic.as_ref().and_then(|traffic| traffic.rate_limit.as_ref());
-        limit.is_some_and(|limit| limit.global.is_some())
-            || route.envoy_extensions.as_ref().is_some_and(|it| !it.wasms.is_empty())
-    };
-    if !xds.http.iter().flat_map(|listener| listener.routes.iter()).any(calls) {
+    if !xds.http.iter().any(|listener| assembly.calls_control_plane(&listener.core.name)) {
         global.envoy_client_certificate = None;
     }
     if *global == GlobalResources::default() {

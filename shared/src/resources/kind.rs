@@ -47,12 +47,6 @@ impl<T: Object + PartialEq> Kind<T> {
         self.by_key.get(key)
     }
 
-    /// The object with this key, and the key it is kept under: to hold on to that one costs no memory.
-    #[must_use]
-    pub fn entry(&self, key: &ObjectKey) -> Option<(&ObjectKey, &Arc<T>)> {
-        self.by_key.get_key_value(key)
-    }
-
     /// All objects, by namespace and name.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<T>> {
         self.by_key.values()

@@ -59,11 +59,11 @@ pub struct RequestRouteRule<M> {
     /// Backends that share the requests by their weights.
     pub backend_refs: Vec<HttpBackendRef>,
     /// How long requests may take.
-    pub timeouts: Option<HttpRouteTimeouts>,
+    pub timeouts: Option<Box<HttpRouteTimeouts>>,
     /// When a request is sent to the backend again. When absent, it isn't, unless a BackendTrafficPolicy says so.
-    pub retry: Option<HttpRouteRetry>,
+    pub retry: Option<Box<HttpRouteRetry>>,
     /// Keeps the requests of a client on one endpoint.
-    pub session_persistence: Option<SessionPersistence>,
+    pub session_persistence: Option<Box<SessionPersistence>>,
 }
 
 /// Conditions on a request that must all hold.

@@ -80,7 +80,10 @@ fn listener_decisions(
         policies: Vec::new(),
         clusters: Vec::new(),
     };
-    listeners.map(decide).collect()
+    let mut decisions: Vec<_> = listeners.map(decide).collect();
+    // They are kept as long as the route is.
+    decisions.shrink_to_fit();
+    decisions
 }
 
 /// The first check that fails, or attachment (design §6 rule 4).

@@ -37,7 +37,8 @@ pub fn endpoints(
     if let Some(fault) = slices.iter().find_map(|slice| address_fault(slice)) {
         return Err(fault);
     }
-    let endpoints: Vec<_> = slices.iter().flat_map(|slice| of_slice(slice, port)).collect();
+    let mut endpoints = Vec::with_capacity(slices.iter().map(|slice| slice.endpoints.len()).sum());
+    endpoints.extend(slices.iter().flat_map(|slice| of_slice(slice, port)));
     if endpoints.is_empty() {
         let message = format!(
             "{kind} {key} has no endpoints for this port: check that its selector matches pods and that they are ready"

@@ -55,6 +55,8 @@ struct ListenerRoutes {
     attached: i32,
     /// How many of the attached ones are GRPCRoutes.
     grpc: i32,
+    /// How many of the entries call a service of the control plane.
+    calling: i32,
     /// Who matches exactly the same requests: one entry for each IR route.
     overlaps: OrdMap<OverlapKey, Vec<RouteId>>,
 }
@@ -108,6 +110,7 @@ impl Assembly {
             listener.grpc -= i32::from(fragment.kind == RouteKind::Grpc);
             for (index, route) in piece.routes.iter().enumerate() {
                 if listener.entries.remove(&piece.position(index, route, listener.keep_order)).is_some() {
+                    listener.calling -= i32::from(calls_control_plane(route));
                     listener.forget_overlap(&piece.owner(), route);
                 }
             }
@@ -140,6 +143,7 @@ impl Assembly {
             listener.grpc += i32::from(fragment.kind == RouteKind::Grpc);
             for (index, route) in piece.routes.iter().enumerate() {
                 listener.entries.insert(piece.position(index, route, listener.keep_order), Arc::clone(route));
+                listener.calling += i32::from(calls_control_plane(route));
                 // Nearly always there is one.
                 let owners = listener.overlaps.entry(overlap_key(route)).or_insert_with(|| Vec::with_capacity(1));
                 // In order, whoever came first, so that a full and an incremental run agree.
@@ -193,6 +197,11 @@ impl Assembly {
         self.listeners.get(listener).is_some_and(|listener| listener.grpc > 0)
     }
 
+    /// Whether a route of the listener calls a service of the control plane.
+    pub(in crate::gatewayapi) fn calls_control_plane(&self, listener: &str) -> bool {
+        self.listeners.get(listener).is_some_and(|listener| listener.calling > 0)
+    }
+
     /// What one TCP or TLS listener serves: every TLSRoute, since server names tell them apart, or else the first
     /// TCPRoute, since nothing tells those apart. Of several TLSRoutes for one name the first has it. They all count as
     /// attached.
@@ -241,6 +250,13 @@ impl ListenerRoutes {
             self.overlaps.remove(&key);
         }
     }
+}
+
+/// Whether proxies ask the rate limit service for the route, or get a Wasm module from the agent.
+fn calls_control_plane(route: &ir::route::http::HttpRoute) -> bool {
+    let limit = route.traffic.as_ref().and_then(|traffic| traffic.rate_limit.as_ref());
+    limit.is_some_and(|limit| limit.global.is_some())
+        || route.envoy_extensions.as_ref().is_some_and(|it| !it.wasms.is_empty())
 }
 
 /// The route for those of its server names that aren't `taken` yet; `None` where none is left. Envoy refuses a listener

@@ -1,66 +1,44 @@
 //! Kept results: each with what it looked up, made again only when one of those answers changed.
 
-use std::hash::Hash;
+use std::collections::BTreeSet;
+use std::hash::{BuildHasher as _, Hash};
 use std::sync::Arc;
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 
 use crate::resources::Read;
 
 /// Kept results of type `V`, by `K`.
 #[derive(Debug)]
 pub struct Memo<K, V> {
-    entries: FxHashMap<K, Entry<V>>,
-    /// Who looked up what, so that a change finds its readers without asking everyone.
-    readers: FxHashMap<Read, Readers<K>>,
-    /// The look-ups among them that no object answers.
-    leading_out: FxHashSet<Read>,
+    entries: FxHashMap<Arc<K>, Entry<V>>,
+    /// Who looked up what, so that a change finds its readers without asking everyone. Each has a reader: `None` is where a search
+    /// for those of one look-up begins.
+    readers: BTreeSet<(Fingerprint, Option<Arc<K>>)>,
+    /// The look-ups that no object answers, and how many results made each.
+    leading_out: FxHashMap<Read, usize>,
 }
 
-/// Who made the same look-up. Most look-ups have one reader, which then needs no set of its own.
-#[derive(Debug)]
-enum Readers<K> {
-    One(K),
-    Many(FxHashSet<K>),
-}
+/// A look-up in eight bytes. Where two have the same, a result is made again needlessly, and nothing else happens.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Fingerprint(u64);
 
-impl<K: Clone + Eq + Hash> Readers<K> {
-    fn insert(&mut self, key: &K) {
-        match self {
-            Self::One(only) if only == key => {}
-            Self::One(only) => *self = Self::Many([only.clone(), key.clone()].into_iter().collect()),
-            Self::Many(keys) => drop(keys.insert(key.clone())),
-        }
-    }
-
-    /// Takes `key` out; says whether nobody is left.
-    fn remove(&mut self, key: &K) -> bool {
-        match self {
-            Self::One(only) => only == key,
-            Self::Many(keys) => {
-                keys.remove(key);
-                keys.is_empty()
-            }
-        }
-    }
-
-    fn add_to(&self, keys: &mut Vec<K>) {
-        match self {
-            Self::One(only) => keys.push(only.clone()),
-            Self::Many(many) => keys.extend(many.iter().cloned()),
-        }
+impl Fingerprint {
+    fn of(read: &Read) -> Self {
+        Self(FxBuildHasher.hash_one(read))
     }
 }
 
 #[derive(Debug)]
 struct Entry<V> {
     value: Arc<V>,
-    reads: Vec<Read>,
+    reads: Box<[Fingerprint]>,
+    leading_out: Box<[Read]>,
 }
 
 impl<K, V> Default for Memo<K, V> {
     fn default() -> Self {
-        Self { entries: FxHashMap::default(), readers: FxHashMap::default(), leading_out: FxHashSet::default() }
+        Self { entries: FxHashMap::default(), readers: BTreeSet::new(), leading_out: FxHashMap::default() }
     }
 }
 
@@ -74,70 +52,75 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
     /// Who looked up something that `changed`, in order.
     #[must_use]
     pub fn readers_of(&self, changed: &FxHashSet<Read>) -> Vec<K> {
-        let mut keys = Vec::new();
-        changed.iter().filter_map(|read| self.readers.get(read)).for_each(|readers| readers.add_to(&mut keys));
+        let of = |read| self.readers.range((read, None)..).take_while(move |(other, _)| *other == read);
+        let readers = changed.iter().map(Fingerprint::of).flat_map(of);
+        let mut keys: Vec<K> = readers.filter_map(|(_, key)| key.as_deref().cloned()).collect();
         keys.sort_unstable();
         keys.dedup();
         keys
     }
 
-    /// Keeps `value`, made from `reads` (sorted, each once), in the place of what was kept for `key`; returns that.
-    pub fn put(&mut self, key: K, value: Arc<V>, reads: Vec<Read>) -> Option<Arc<V>> {
-        match self.entries.get_mut(&key) {
-            Some(entry) => {
-                let old = std::mem::replace(&mut entry.value, value);
-                if entry.reads != reads {
-                    let dropped = std::mem::replace(&mut entry.reads, reads.clone());
-                    self.forget_reader(&key, dropped.iter().filter(|read| reads.binary_search(read).is_err()));
-                    self.note_reader(&key, reads.iter().filter(|read| dropped.binary_search(read).is_err()));
-                }
-                Some(old)
-            }
-            None => {
-                self.note_reader(&key, reads.iter());
-                self.entries.insert(key, Entry { value, reads });
-                None
-            }
+    /// Keeps `value`, made from `reads`, in the place of what was kept for `key`.
+    pub fn put(&mut self, key: K, value: Arc<V>, reads: &[Read]) {
+        let leading_out: Box<[Read]> = reads.iter().filter(|read| read.kind.leads_out()).cloned().collect();
+        let reads: Box<[Fingerprint]> = reads.iter().map(Fingerprint::of).collect();
+        if let Some(entry) = self.entries.get_mut(&key)
+            && (&entry.reads, &entry.leading_out) == (&reads, &leading_out)
+        {
+            entry.value = value;
+            return;
         }
+        self.remove(&key);
+        let key = Arc::new(key);
+        self.readers.extend(reads.iter().map(|read| (*read, Some(Arc::clone(&key)))));
+        for read in &leading_out {
+            *self.leading_out.entry(read.clone()).or_default() += 1;
+        }
+        self.entries.insert(key, Entry { value, reads, leading_out });
     }
 
-    /// Forgets what was kept for `key` and returns it.
-    pub fn remove(&mut self, key: &K) -> Option<Arc<V>> {
-        let Entry { value, reads } = self.entries.remove(key)?;
-        self.forget_reader(key, reads.iter());
-        Some(value)
+    /// Forgets what was kept for `key`.
+    pub fn remove(&mut self, key: &K) {
+        let Some((key, Entry { value: _, reads, leading_out })) = self.entries.remove_entry(key) else { return };
+        for read in reads {
+            self.readers.remove(&(read, Some(Arc::clone(&key))));
+        }
+        for read in &leading_out {
+            match self.leading_out.get_mut(read) {
+                Some(readers) if *readers > 1 => *readers -= 1,
+                _ => drop(self.leading_out.remove(read)),
+            }
+        }
     }
 
     /// The keys of everything kept, in no order.
     pub fn keys(&self) -> impl Iterator<Item = &K> {
-        self.entries.keys()
+        self.entries.keys().map(AsRef::as_ref)
     }
 
     /// What was looked up and no object answers, in no order.
     pub fn leading_out(&self) -> impl Iterator<Item = &Read> {
-        self.leading_out.iter()
+        self.leading_out.keys()
     }
+}
 
-    fn note_reader<'r>(&mut self, key: &K, reads: impl Iterator<Item = &'r Read>) {
-        for read in reads {
-            match self.readers.get_mut(read) {
-                Some(readers) => readers.insert(key),
-                None => {
-                    self.readers.insert(read.clone(), Readers::One(key.clone()));
-                    if read.kind.leads_out() {
-                        self.leading_out.insert(read.clone());
-                    }
-                }
-            }
-        }
-    }
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::resources::questions::Issuer;
 
-    fn forget_reader<'r>(&mut self, key: &K, reads: impl Iterator<Item = &'r Read>) {
-        for read in reads {
-            if self.readers.get_mut(read).is_some_and(|readers| readers.remove(key)) {
-                self.readers.remove(read);
-                self.leading_out.remove(read);
-            }
+    #[test]
+    fn a_question_is_open_until_its_last_reader_goes() {
+        let asked = [Read::issuer(&Arc::new(Issuer { url: "https://a".into(), authorities: "".into() }))];
+        let changed = asked.iter().cloned().collect();
+        let mut memo = Memo::default();
+        for key in [2, 1, 1] {
+            memo.put(key, Arc::new(()), &asked);
         }
+        assert_eq!((memo.readers_of(&changed), memo.leading_out().count()), (vec![1, 2], 1));
+        memo.put(1, Arc::new(()), &[]);
+        assert_eq!((memo.readers_of(&changed), memo.leading_out().count()), (vec![2], 1));
+        memo.remove(&2);
+        assert_eq!((memo.readers_of(&changed), memo.leading_out().count()), (vec![], 0));
     }
 }

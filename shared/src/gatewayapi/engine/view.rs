@@ -63,7 +63,6 @@ impl<'a> View<'a> {
         let mut reads = self.reads.into_inner();
         reads.sort_unstable();
         reads.dedup();
-        reads.shrink_to_fit();
         reads
     }
 
@@ -108,27 +107,17 @@ impl<'a> View<'a> {
         self.reads.borrow_mut().push(Read::new(kind, key.clone()));
     }
 
-    /// Looks `key` up and notes it, under the key the object is kept by where there is one: that one is shared.
+    /// Looks `key` up and notes it.
     fn look_up<T: Object + PartialEq>(&self, table: &'a Kind<T>, key: &ObjectKey) -> Option<&'a Arc<T>> {
-        let kind = ReadKind::Object(T::ROW);
-        match table.entry(key) {
-            Some((kept, object)) => {
-                self.note(kind, kept);
-                Some(object)
-            }
-            None => {
-                self.note(kind, key);
-                None
-            }
-        }
+        self.note(ReadKind::Object(T::ROW), key);
+        table.get(key)
     }
 
     /// One Gateway of ours as routes see it; `None` when there is no such Gateway or it isn't ours.
     #[must_use]
     pub fn attachment(&self, key: &ObjectKey) -> Option<&'a Arc<GatewayContext>> {
-        let found = self.attachments.get_key_value(key);
-        self.note(ReadKind::Attachment, found.map_or(key, |(kept, _)| kept));
-        found.map(|(_, context)| context)
+        self.note(ReadKind::Attachment, key);
+        self.attachments.get(key)
     }
 
     /// One Gateway as written.
@@ -192,11 +181,7 @@ impl<'a> View<'a> {
     /// The EndpointSlices of a Service or ServiceImport, in canonical order.
     #[must_use]
     pub fn endpoint_slices(&self, owner: ServiceOwner, key: &ObjectKey) -> Vec<&'a Arc<EndpointSlice>> {
-        let kept = match owner {
-            ServiceOwner::Service => self.resources.services().entry(key).map(|(kept, _)| kept),
-            ServiceOwner::ServiceImport => self.resources.service_imports().entry(key).map(|(kept, _)| kept),
-        };
-        self.note(owner.read(), kept.unwrap_or(key));
+        self.note(owner.read(), key);
         self.resources.slices_of(owner, key)
     }
 

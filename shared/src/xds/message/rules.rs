@@ -36,7 +36,7 @@ struct Field {
     optional: bool,
     is_list: bool,
     holds: Holds,
-    rules: Vec<Rule>,
+    rules: Box<[Rule]>,
 }
 
 /// What a field holds; a wrapper (`UInt32Value`) is what it wraps.
@@ -315,7 +315,10 @@ impl Table {
                 _ => table.messages.push(Vec::new()),
             }
         }
-        table.messages.iter_mut().for_each(|fields| fields.sort_by_key(|field| field.number));
+        for fields in &mut table.messages {
+            fields.sort_by_key(|field| field.number);
+            fields.shrink_to_fit();
+        }
         table
     }
 }

@@ -23,7 +23,7 @@ mod tests {
             ..HttpRouteRule::default()
         };
         assert_eq!(timeout(&rule), backend);
-        rule.retry = Some(HttpRouteRetry::default());
+        rule.retry = Some(HttpRouteRetry::default().into());
         assert_eq!(timeout(&rule), request);
         rule.timeouts = None;
         assert_eq!(timeout(&rule), None);
