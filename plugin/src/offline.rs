@@ -47,8 +47,22 @@ impl Offline {
 /// # Errors
 /// When a file can't be read, the configuration is wrong, or no object could be read at all.
 pub fn translate(files: &Files, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Result<Offline, Failure> {
+    let read = read(files, reader, printer)?;
+    translate_read(files, read, reader, printer)
+}
+
+/// The same for `files` that were `read` already.
+///
+/// # Errors
+/// When the file of `--externals` can't be read.
+pub fn translate_read(
+    files: &Files,
+    read: Read,
+    reader: &mut Reader<'_>,
+    printer: &mut Printer<'_>,
+) -> Result<Offline, Failure> {
     let Files { filename: _, config: _, externals, as_stored: _, at } = files;
-    let Read { files, objects, configuration } = read(files, reader, printer)?;
+    let Read { files, objects, configuration } = read;
     let Objects { found, sources } = objects;
     sources.warnings.iter().for_each(|warning| printer.warning(&warning.to_string()));
     sources.faults.iter().for_each(|error| printer.error(&error.to_string(), &[]));
@@ -89,8 +103,8 @@ pub fn read(files: &Files, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         Some(named) => named,
         None => found_configuration(configurations, printer)?,
     };
-    // What was read back from a cluster is shown as Envoy Gateway translates it; what people write is judged as the agent does.
-    configuration.settings.strict = !as_stored;
+    // Answers are those that an agent would give.
+    configuration.settings.strict = true;
     Ok(Read { files, objects, configuration })
 }
 

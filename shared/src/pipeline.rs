@@ -18,8 +18,8 @@ use crate::xds::table::Table;
 pub struct Outcome {
     /// What it was made from.
     pub resources: Resources,
-    /// The `controllerName` of the classes that are ours.
-    pub controller_name: Arc<str>,
+    /// What it was made with.
+    pub config: Config,
     /// The decisions and the IR.
     pub translation: Translation,
     /// What each fleet is served, by IR key.
@@ -118,8 +118,7 @@ pub fn run(resources: &Resources, config: &Config, cache: &mut Cache) -> Outcome
         update_snapshot(key, ir, &options, resources.answers(), cache);
     }
     let snapshots = cache.fleets.iter().map(|(key, fleet)| (Arc::clone(key), fleet.snapshot.clone())).collect();
-    let controller_name = config.controller_name.as_str().into();
-    Outcome { resources: resources.clone(), controller_name, translation, snapshots }
+    Outcome { resources: resources.clone(), config: config.clone(), translation, snapshots }
 }
 
 /// Brings the snapshot of one fleet up to date with its IR and with what extension servers say.

@@ -53,7 +53,10 @@ async fn fetch(issuer: &Issuer, redirects: Reach) -> Result<Endpoints, Failure> 
 }
 
 /// What a discovery document says.
-fn endpoints(document: &[u8]) -> Result<Endpoints, Failure> {
+///
+/// # Errors
+/// When it is none, or lacks an endpoint that every issuer has.
+pub fn endpoints(document: &[u8]) -> Result<Endpoints, Failure> {
     match serde_json::from_slice::<Endpoints>(document) {
         Ok(endpoints) if !endpoints.authorization_endpoint.is_empty() && !endpoints.token_endpoint.is_empty() => {
             Ok(endpoints)

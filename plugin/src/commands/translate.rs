@@ -38,7 +38,10 @@ pub fn run(asked: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>
     }
     match &asked.from {
         From::GatewayApi => {
-            let offline = offline::translate(&asked.files, reader, printer)?;
+            let mut read = offline::read(&asked.files, reader, printer)?;
+            // What was read back from a cluster is shown as Envoy Gateway translates it, to be compared with that.
+            read.configuration.settings.strict = !asked.files.as_stored;
+            let offline = offline::translate_read(&asked.files, read, reader, printer)?;
             of_objects(asked, &offline, printer)
         }
         From::Bundle(_) if !asked.files.filename.is_empty() => {
@@ -56,7 +59,7 @@ pub fn run(asked: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>
 /// Objects to whatever is wanted.
 fn of_objects(asked: &Translate, offline: &Offline, printer: &mut Printer<'_>) -> Outcome {
     let Translate { files: _, from: _, to, only, output } = asked;
-    let pipeline::Outcome { resources, controller_name: _, translation, snapshots } = &offline.outcome;
+    let pipeline::Outcome { resources, config: _, translation, snapshots } = &offline.outcome;
     for url in resources.externals().lacking(&translation.wanted) {
         let what = "an agent would ask there, and translation can't: what depends on it is closed";
         printer.warning(&format!("{url}: {what}; tell the answer with --externals FILE"));

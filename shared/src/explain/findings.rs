@@ -276,6 +276,10 @@ catalogue! {
     NO_ADDRESS = 6102, Warning, "The Gateway has no address",
         "Nothing tells clients where to reach the fleet.",
         "Wait for the load balancer, or set `spec.addresses`.";
+    PROXIES_NOT_AS_ASKED = 6103, Warning, "Proxies can't be made as the EnvoyProxy asks",
+        "A change of the bootstrap, or a patch of one of the fleet's objects, can't be done. In a cluster the fleet stays as it is, and a \
+         new Gateway gets none; an Envoy on this host runs with the default bootstrap.",
+        "Correct or remove the field that is named; `translate --to infra` shows what comes of it.";
     NO_SUCH_OBJECT = 9101, Error, "There is no such object",
         "Nothing that was read, or that the agent knows, has this kind, namespace and name.",
         "Check kind, namespace (-n) and name; `status -A` lists what there is.";

@@ -1,6 +1,7 @@
 //! What a fleet is made of outside of xDS: the bootstrap of its Envoys and, for Kubernetes, its objects.
 
 pub mod bootstrap;
+pub mod faults;
 mod fleet;
 pub mod object;
 mod objects;

@@ -1,9 +1,13 @@
 //! CEL expressions: their form, and whether Envoy 1.39 has the functions they call.
 
-/// What stands between brackets at most this deep.
-const DEPTH: usize = 250;
-/// Operators between two operands, longest first.
-const BINARY: [&str; 14] = ["&&", "||", "==", "!=", "<=", ">=", "<", ">", "+", "-", "*", "/", "%", "?"];
+/// So many brackets, and so many operations, Envoy takes inside each other. Whoever walks an expression after this check can count on it.
+const DEPTH: usize = 32;
+/// So many characters it takes.
+const LENGTH: usize = 100_000;
+/// Operators between two operands, those that bind least first. A row of these becomes a balanced tree.
+const LOGICAL: [&str; 2] = ["||", "&&"];
+/// Those that bind more. In a row of these each has those before it inside.
+const BINARY: [&[&str]; 3] = [&["==", "!=", "<=", ">=", "<", ">", "in"], &["+", "-"], &["*", "/", "%"]];
 /// Words that can't be names.
 const RESERVED: [&str; 17] = [
     "as",
@@ -63,14 +67,19 @@ const FUNCTIONS: [(&str, &[usize], &[usize]); 28] = [
 /// # Errors
 /// What is wrong, in words, with the place (in characters from the beginning).
 pub fn check(expression: &str) -> Result<(), String> {
-    let mut parser = Parser { rest: expression, depth: 0, is_field: false };
+    if expression.chars().count() > LENGTH {
+        return Err(format!("it is longer than {LENGTH} characters"));
+    }
+    let mut parser = Parser { rest: expression, depth: 0, is_field: false, height: 0 };
     let place = |parser: &Parser<'_>| expression.len() - parser.rest.len();
     parser.expression().map_err(|wanted| match parser.rest.chars().next() {
         Some(found) => format!("{wanted} is missing at {found:?}, place {}", place(&parser)),
         None => format!("{wanted} is missing at the end"),
     })?;
     parser.space();
-    if parser.rest.is_empty() {
+    if parser.height > DEPTH {
+        Err(format!("it has more than {DEPTH} operations inside each other"))
+    } else if parser.rest.is_empty() {
         Ok(())
     } else {
         Err(format!("{:?} is one too many, place {}", parser.rest, place(&parser)))
@@ -82,6 +91,8 @@ struct Parser<'e> {
     depth: usize,
     /// Whether what was read last is a field of something.
     is_field: bool,
+    /// How many levels the tree of what was read last has.
+    height: usize,
 }
 
 impl<'e> Parser<'e> {
@@ -130,44 +141,73 @@ impl<'e> Parser<'e> {
     }
 
     fn expression(&mut self) -> Result<(), &'static str> {
-        self.depth += 1;
         if self.depth > DEPTH {
             return Err("an end of brackets");
         }
-        self.operand()?;
-        while let Some(operator) = self.binary() {
-            if operator == "?" {
-                self.expression()?;
-                self.expect(":")?;
-                self.expression()?;
-                self.is_field = false;
-                break;
-            }
-            self.operand()?;
+        self.depth += 1;
+        self.logical(&LOGICAL)?;
+        if self.take("?") {
+            self.beside(Self::expression)?;
+            self.expect(":")?;
+            self.beside(Self::expression)?;
+            self.height += 1;
             self.is_field = false;
         }
         self.depth -= 1;
         Ok(())
     }
 
-    fn binary(&mut self) -> Option<&'static str> {
-        if let Some(operator) = BINARY.into_iter().find(|operator| self.take(operator)) {
-            return Some(operator);
+    /// Takes a further operand of the same operation: the higher one counts.
+    fn beside(&mut self, operand: impl FnOnce(&mut Self) -> Result<(), &'static str>) -> Result<(), &'static str> {
+        let before = self.height;
+        operand(self)?;
+        self.height = self.height.max(before);
+        Ok(())
+    }
+
+    fn logical(&mut self, operators: &[&str]) -> Result<(), &'static str> {
+        let Some((operator, closer)) = operators.split_first() else { return self.binary(&BINARY) };
+        self.logical(closer)?;
+        let mut operands = 1_usize;
+        while self.take(operator) {
+            self.beside(|parser| parser.logical(closer))?;
+            self.is_field = false;
+            operands += 1;
         }
+        self.height += operands.next_power_of_two().ilog2() as usize;
+        Ok(())
+    }
+
+    fn binary(&mut self, levels: &[&[&str]]) -> Result<(), &'static str> {
+        let Some((operators, closer)) = levels.split_first() else { return self.signed() };
+        self.binary(closer)?;
+        while operators.iter().any(|operator| self.operator(operator)) {
+            self.beside(|parser| parser.binary(closer))?;
+            self.height += 1;
+            self.is_field = false;
+        }
+        Ok(())
+    }
+
+    /// Takes `operator` if it comes next, and isn't just how a name begins.
+    fn operator(&mut self, operator: &str) -> bool {
         let before = self.rest;
-        if self.word() == Some("in") {
-            return Some("in");
+        let is_next = self.word().map_or_else(|| self.take(operator), |word| word == operator);
+        if !is_next {
+            self.rest = before;
         }
-        self.rest = before;
-        None
+        is_next
+    }
+
+    fn signed(&mut self) -> Result<(), &'static str> {
+        let sign = ["!", "-"].into_iter().find(|sign| self.take(sign));
+        while sign.is_some_and(|sign| self.take(sign)) {}
+        self.operand()?;
+        self.height += usize::from(sign.is_some());
+        Ok(())
     }
 
     fn operand(&mut self) -> Result<(), &'static str> {
-        if self.take("!") {
-            while self.take("!") {}
-        } else if self.take("-") {
-            while self.take("-") {}
-        }
         // Only a name, dots and all, can be that of a message.
         let mut is_name = self.primary()?;
         self.is_field &= !is_name;
@@ -190,7 +230,7 @@ impl<'e> Parser<'e> {
                 }
             } else if self.take("[") {
                 self.take("?");
-                self.expression()?;
+                self.beside(Self::expression)?;
                 self.expect("]")?;
                 (is_name, self.is_field) = (false, false);
             } else if is_name && self.take("{") {
@@ -199,6 +239,7 @@ impl<'e> Parser<'e> {
             } else {
                 return Ok(());
             }
+            self.height += 1;
         }
     }
 
@@ -208,6 +249,14 @@ impl<'e> Parser<'e> {
             self.expression()?;
             return self.expect(")").map(|()| false);
         }
+        self.height = 0;
+        let is_name = self.value()?;
+        self.height += 1;
+        Ok(is_name)
+    }
+
+    /// Takes a literal, a name or a call; says whether it is a name.
+    fn value(&mut self) -> Result<bool, &'static str> {
         let is_literal = if self.take("[") {
             self.list("]").map(|_| true)?
         } else if self.take("{") {
@@ -247,7 +296,7 @@ impl<'e> Parser<'e> {
         let mut values = 0;
         while !self.take(end) {
             self.take("?");
-            self.expression()?;
+            self.beside(Self::expression)?;
             values += 1;
             if !self.take(",") {
                 return self.expect(end).map(|()| values);
@@ -260,9 +309,9 @@ impl<'e> Parser<'e> {
     fn fields(&mut self, key: impl Fn(&mut Self) -> Result<(), &'static str>) -> Result<(), &'static str> {
         while !self.take("}") {
             self.take("?");
-            key(self)?;
+            self.beside(&key)?;
             self.expect(":")?;
-            self.expression()?;
+            self.beside(Self::expression)?;
             if !self.take(",") {
                 return self.expect("}");
             }
@@ -385,5 +434,17 @@ mod tests {
             assert!(check(expression).is_err(), "{expression}");
         }
         assert!(check(&"(".repeat(10_000)).is_err());
+    }
+
+    /// The numbers are the largest that Envoy 1.39 takes.
+    #[test]
+    fn nothing_is_deeper_than_envoy_takes_it() {
+        for (before, behind, most) in
+            [("1+", "", 31), ("", ".a", 31), ("", "[0]", 31), ("a?b:", "", 31), ("[", "]", 31), ("(", ")", 32)]
+        {
+            let passes = |times| check(&format!("{}a{}", before.repeat(times), behind.repeat(times))).is_ok();
+            assert_eq!([most, most + 1, 2_000].map(passes), [true, false, false], "{before}a{behind}");
+        }
+        assert_eq!(check(&format!("{}index", "a.b == 1 && c || ".repeat(200))), Ok(()));
     }
 }

@@ -7,6 +7,7 @@
 pub mod address_range;
 pub mod cel;
 pub mod formatter_commands;
+pub mod htpasswd;
 pub mod json_web_keys;
 pub mod lua_script;
 mod re2;

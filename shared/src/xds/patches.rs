@@ -7,7 +7,7 @@ use super::message::rules;
 use super::table::{Resource, ResourceType, Table};
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::ir::patch::{EnvoyPatchPolicy, JsonPatchConfig, JsonPatchOp, Patched};
-use crate::json_operations;
+use crate::json_operations::{self, Allowance};
 use crate::names::SYSTEM_TRUST_STORE;
 
 /// Reasons of the condition `Programmed`.
@@ -20,8 +20,10 @@ pub(super) fn apply(policies: &[EnvoyPatchPolicy], table: &mut Table) -> Vec<Pat
     for EnvoyPatchPolicy { status, json_patches } in policies.iter().filter(|policy| !policy.status.is_refused()) {
         // A copy shares everything that stays as it is.
         let mut changed = table.clone();
+        let mut allowance = Allowance::FLEET;
         let result = json_patches.iter().enumerate().try_for_each(|(index, patch)| {
-            apply_one(patch, &mut changed).map_err(|fault| fault.within_item("jsonPatches", index).within("spec"))
+            apply_one(patch, &mut changed, &mut allowance)
+                .map_err(|fault| fault.within_item("jsonPatches", index).within("spec"))
         });
         if result.is_ok() {
             *table = changed;
@@ -31,7 +33,7 @@ pub(super) fn apply(policies: &[EnvoyPatchPolicy], table: &mut Table) -> Vec<Pat
     all
 }
 
-fn apply_one(patch: &JsonPatchConfig, table: &mut Table) -> Result<(), Diagnostic> {
+fn apply_one(patch: &JsonPatchConfig, table: &mut Table, allowance: &mut Allowance) -> Result<(), Diagnostic> {
     let JsonPatchConfig { r#type: url, name, operation } = patch;
     let fault = |field: &'static str, message: String| Diagnostic::new(FieldPath::field(field), INVALID, message);
     let kind = ResourceType::from_type_url(url)
@@ -52,7 +54,7 @@ fn apply_one(patch: &JsonPatchConfig, table: &mut Table) -> Result<(), Diagnosti
                 return Err(fault("name", format!("{name} is shared by all who trust the system's authorities")));
             }
             let mut json = to_named_json(kind, found, Naming::Proto).map_err(|error| fault("name", error.message))?;
-            json_operations::apply_one(&mut json, operation).map_err(|wrong| wrong.within("operation"))?;
+            json_operations::apply_one(&mut json, operation, allowance).map_err(|wrong| wrong.within("operation"))?;
             json
         }
     };

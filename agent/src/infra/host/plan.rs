@@ -20,18 +20,14 @@ pub const XDS_SOCKET: &str = "sockets/xds.sock";
 pub fn plan(fleet: &ProxyInfra, xds: Option<SocketAddr>, drain_timeout: Duration) -> (Proxy, Vec<String>) {
     let nothing = EnvoyProxySpec::default();
     let spec = fleet.config.as_ref().map_or(&nothing, |config| &config.spec);
-    let metrics = spec.telemetry.as_ref().and_then(|telemetry| telemetry.metrics.as_ref());
-
-    let mut options = match xds {
+    let options = match xds {
         Some(xds) => Options::on_this_host(reachable(xds), xds.port()),
         None => Options {
             transport: XdsTransport::Socket { path: format!("../../../{XDS_SOCKET}") },
             ..Options::on_this_host("", 0)
         },
     };
-    options.ip_family = telemetry::ip_family(spec);
-    options.stats_matcher = metrics.and_then(telemetry::stats_matcher);
-    options.sinks = telemetry::sinks(fleet);
+    let options = telemetry::on_this_host(options, fleet, spec);
     let customized = spec.bootstrap.as_ref().map(|said| customize::customized(bootstrap(&options), Some(said)));
     let (bootstrap_override, left_out) = match customized.transpose() {
         Ok(document) => (document, Vec::new()),

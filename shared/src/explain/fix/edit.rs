@@ -34,9 +34,7 @@ pub fn patched(text: &str, patch: &Patch) -> Result<Option<String>, String> {
         changed = one(&changed, &steps, operation).ok_or("its YAML is written in a way that can't be changed here")?;
     }
     let object = value.pointer_mut(&place).ok_or("the object isn't where it was")?;
-    if let Some(fault) = json_operations::apply(object, &patch.operations, "").first() {
-        return Err(fault.message.clone());
-    }
+    json_operations::apply(object, &patch.operations, "").map_err(|fault| fault.message)?;
     if read(&changed).as_ref() != Some(&value) {
         return Err("its YAML is written in a way that can't be changed here".to_owned());
     }

@@ -147,7 +147,7 @@ pub(in crate::explain) fn foreign_class(facts: &Facts<'_>, gateway: &ObjectKey, 
             "apiVersion": "gateway.networking.k8s.io/v1",
             "kind": "GatewayClass",
             "metadata": {"name": class},
-            "spec": {"controllerName": &*facts.outcome.controller_name},
+            "spec": {"controllerName": facts.outcome.config.controller_name},
         })));
         return (format!("Gateway {gateway} has a class that doesn't exist: {class}"), finding);
     };
@@ -155,7 +155,7 @@ pub(in crate::explain) fn foreign_class(facts: &Facts<'_>, gateway: &ObjectKey, 
         return (format!("GatewayClass {class} of Gateway {gateway} isn't accepted"), refused_class(facts, class));
     }
     let controller = &object.spec.controller_name;
-    let ours = &facts.outcome.controller_name;
+    let ours = &facts.outcome.config.controller_name;
     // Who runs two control planes gives one of them a longer name: that is no slip.
     if !controller.contains(&**ours) && !similar(controller, [&**ours]).is_empty() {
         let subject = facts.subject("GatewayClass", &ObjectKey::new("", class));

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use crate::api::gateway_api::gateway::Gateway;
 use crate::api::kubernetes::metadata::{Object as _, ObjectKey};
-use crate::explain::facts::Facts;
-use crate::explain::facts::provenance;
+use crate::diagnostic::Diagnostic;
+use crate::explain::facts::{Facts, manifest_of, provenance, value_at};
 use crate::explain::findings as catalogue;
 use crate::explain::layers::attachment::conflict;
 use crate::explain::layers::intermediate::{fleets_in_words, listener_findings};
@@ -16,6 +16,7 @@ use crate::explain::words::{count, list};
 use crate::gatewayapi::fleets::envoy_proxy;
 use crate::gatewayapi::fleets::fleet::{GatewayContext, ListenerContext};
 use crate::gatewayapi::parent::{Parent, ParentKind};
+use crate::infra;
 
 /// The five layers of `gateway`.
 pub(in crate::explain) fn layers(facts: &Facts<'_>, gateway: &Gateway) -> Vec<Layer> {
@@ -88,6 +89,35 @@ fn without_effect(facts: &Facts<'_>, context: &GatewayContext) -> Vec<Finding> {
     fields.map(found).collect()
 }
 
+/// What of its EnvoyProxy keeps proxies from being made as it asks.
+fn not_as_asked(facts: &Facts<'_>, context: &GatewayContext) -> Vec<Finding> {
+    let outcome = facts.outcome;
+    let (Some(fleet), Some(proxy)) = (outcome.translation.fleets.get(&context.ir_key), &context.envoy_proxy) else {
+        return Vec::new();
+    };
+    let meanwhile = if outcome.config.running_on_host {
+        "Envoy runs with the default bootstrap"
+    } else {
+        "no proxy is made or changed"
+    };
+    // What the configuration file says of all proxies is no object.
+    let written = outcome.resources.envoy_proxies().get(&proxy.key()).map(|it| manifest_of(&**it)).unwrap_or_default();
+    let found = |fault: Diagnostic| {
+        let path = fault.path.to_string();
+        let path = path.trim_start_matches("proxy.config.");
+        let cause = format!("{path}: {}; {meanwhile}", fault.message);
+        if value_at(&written, path).is_none() {
+            let finding =
+                catalogue::PROXIES_NOT_AS_ASKED.found(facts.subject("Gateway", &context.gateway.key()), cause);
+            return finding.fix(format!("correct `{path}` of the EnvoyProxy of the Gateway or its class"));
+        }
+        let subject = facts.subject("EnvoyProxy", &proxy.key());
+        let finding = catalogue::PROXIES_NOT_AS_ASKED.found(subject.clone(), cause).at(path);
+        finding.fix(format!("correct `{path}` of {subject}"))
+    };
+    infra::faults::faults(&fleet.infra, &outcome.config).into_iter().map(found).collect()
+}
+
 /// What keeps a listener of `gateway` from being served, or is amiss with it, other than a conflict.
 pub(super) fn unfitness(facts: &Facts<'_>, gateway: &ObjectKey, listener: &ListenerContext) -> Vec<Finding> {
     let is_fit = listener.ready && listener.faults.is_empty();
@@ -108,6 +138,7 @@ pub(super) fn intermediate(facts: &Facts<'_>, context: &GatewayContext, parent: 
     let mut findings: Vec<Finding> = listeners.iter().flat_map(|listener| unfitness(facts, &key, listener)).collect();
     if parent.kind == ParentKind::Gateway {
         findings.extend(without_effect(facts, context));
+        findings.extend(not_as_asked(facts, context));
     }
     findings.sort_by_key(|finding| finding.severity);
     let words = fleets_in_words(facts, keys);

@@ -37,8 +37,8 @@ fn changed(mut document: Value, said: &ProxyBootstrap) -> Result<String, Vec<Dia
         }
         BootstrapType::JsonPatch => {
             let operations: Vec<JsonPatchOperation> = json_patches.iter().map(Into::into).collect();
-            let faults = json_operations::apply(&mut document, &operations, "jsonPatches");
-            if faults.is_empty() { Ok(to_yaml(&document)) } else { Err(faults) }
+            json_operations::apply(&mut document, &operations, "jsonPatches").map_err(|fault| vec![fault])?;
+            Ok(to_yaml(&document))
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::options::{Compression, IpFamily, MetricSink, MetricSinkTls, StatsMatcher};
+use super::options::{Compression, IpFamily, MetricSink, MetricSinkTls, Options, StatsMatcher};
 use crate::api::backend_traffic_policy::compression::CompressorType;
 use crate::api::envoy_proxy::metrics::{ProxyMetrics, ProxyOpenTelemetrySink, ProxyPrometheusProvider};
 use crate::api::envoy_proxy::{EnvoyProxySpec, IpFamily as ApiIpFamily};
@@ -10,6 +10,18 @@ use crate::api::gateway_api::http_route_rule_filter::HttpHeader;
 use crate::api::string_match::StringMatchType;
 use crate::ir::infra::{ProxyInfra, ResolvedMetricSink};
 use crate::ir::tls::TlsUpstreamConfig;
+
+/// `options` with what of it holds for an Envoy on this host.
+#[must_use]
+pub fn on_this_host(options: Options, fleet: &ProxyInfra, spec: &EnvoyProxySpec) -> Options {
+    let metrics = spec.telemetry.as_ref().and_then(|telemetry| telemetry.metrics.as_ref());
+    Options {
+        ip_family: ip_family(spec),
+        stats_matcher: metrics.and_then(stats_matcher),
+        sinks: sinks(fleet),
+        ..options
+    }
+}
 
 /// The family of addresses its Envoys listen on for their own purposes.
 #[must_use]

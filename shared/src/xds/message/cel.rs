@@ -49,6 +49,8 @@ impl Name for HttpAttributesCelMatchInput {
 /// # Errors
 /// Why it isn't an expression that Envoy's matchers take, in words.
 pub(in crate::xds) fn cel_matcher(expression: &str) -> Result<CelMatcher, String> {
+    // An IR from a file wasn't judged by anybody, and what follows goes as deep as the expression does.
+    crate::values::cel::check(expression)?;
     let cel_expr_parsed = Some(parsed(expression)?);
     Ok(CelMatcher { expr_match: Some(CelExpression { cel_expr_parsed, ..CelExpression::default() }) })
 }

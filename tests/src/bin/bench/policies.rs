@@ -137,7 +137,7 @@ fn telling(config: &Config, old: &Outcome, new: &Outcome) -> anyhow::Result<Dura
 }
 
 fn statuses<'o>(config: &'o Config, held: &'o HeldFleets, outcome: &'o Outcome) -> Statuses<'o> {
-    let Outcome { resources, translation, controller_name: _, snapshots: _ } = outcome;
+    let Outcome { resources, translation, config: _, snapshots: _ } = outcome;
     Statuses { resources, config, translation, live: None, held, served: &NOTHING }
 }
 

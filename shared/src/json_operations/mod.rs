@@ -3,6 +3,8 @@
 //! As in Envoy Gateway, an operation with a JSON path is done at every place the path finds, and `add` makes the
 //! objects and lists that lead to its place.
 
+mod limits;
+
 use std::borrow::Cow;
 use std::sync::OnceLock;
 
@@ -11,62 +13,64 @@ use regex::Regex;
 use serde_json::{Map, Value};
 use serde_json_path::JsonPath;
 
+pub use self::limits::Allowance;
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::ir::patch::{JsonPatchOp, JsonPatchOperation};
 
 /// The reason of every fault found here.
 const INVALID: &str = "Invalid";
 
-/// Applies `operations` to `document` in order. One that fails changes nothing, and the others are applied all the same.
-///
-/// Every fault's path begins at the operation's index in `list`.
-#[must_use]
-pub fn apply(document: &mut Value, operations: &[JsonPatchOperation], list: &str) -> Vec<Diagnostic> {
-    let mut faults = Vec::new();
-    for (index, operation) in operations.iter().enumerate() {
-        faults.extend(apply_one(document, operation).err().map(|fault| fault.within_item(list, index)));
-    }
-    faults
-}
-
-/// Applies one operation to `document`.
+/// Applies `operations` to a bootstrap or a manifest, in order.
 ///
 /// # Errors
-/// Why it can't be done. The path begins at the operation.
-pub fn apply_one(document: &mut Value, operation: &JsonPatchOperation) -> Result<(), Diagnostic> {
+/// Why the first one that fails can't be done; `document` is of no use then. The path begins at its index in `list`.
+pub fn apply(document: &mut Value, operations: &[JsonPatchOperation], list: &str) -> Result<(), Diagnostic> {
+    let mut allowance = Allowance::OBJECT;
+    operations.iter().enumerate().try_for_each(|(index, operation)| {
+        apply_one(document, operation, &mut allowance).map_err(|fault| fault.within_item(list, index))
+    })
+}
+
+/// Applies one operation to `document`, and takes what it adds from `allowance`.
+///
+/// # Errors
+/// Why it can't be done; `document` is of no use then. The path begins at the operation.
+pub fn apply_one(
+    document: &mut Value,
+    operation: &JsonPatchOperation,
+    allowance: &mut Allowance,
+) -> Result<(), Diagnostic> {
     if let Some(fault) = operation.validate() {
         return Err(fault);
     }
-    let mut places = pointers(document, operation)?;
+    let mut places = places(document, operation)?;
     if operation.op == JsonPatchOp::Remove {
         // What goes from a list moves what is behind it.
         places.reverse();
     }
-    for pointer in places {
+    for place in places {
+        let pointer = joined(&place, operation.path.as_deref().unwrap_or_default());
         let fault = |reason: &dyn std::fmt::Display| {
-            let message = format!("{} at {pointer:?} can't be done: {reason}", operation.op.as_str());
+            let message = format!("{} at \"{pointer:.200}\" can't be done: {reason}", operation.op.as_str());
             Diagnostic::new(FieldPath::root(), INVALID, message)
         };
         let one = serde_json::from_value::<PatchOperation>(at(operation, &pointer)).map_err(|error| fault(&error))?;
-        let before = (operation.op == JsonPatchOp::Add).then(|| document.clone());
+        let source = operation.from.as_deref().and_then(|from| document.pointer(from));
+        for value in source.into_iter().chain(&operation.value) {
+            allowance.put(value, &pointer).map_err(|wrong| fault(&wrong))?;
+        }
         if operation.op == JsonPatchOp::Add {
-            make_way(document, &pointer);
+            make_way(document, &pointer, allowance).map_err(|wrong| fault(&wrong))?;
         }
-        if let Err(error) = json_patch::patch(document, std::slice::from_ref(&one)) {
-            if let Some(before) = before {
-                *document = before;
-            }
-            return Err(fault(&error.kind));
-        }
+        json_patch::patch(document, std::slice::from_ref(&one)).map_err(|error| fault(&error.kind))?;
     }
     Ok(())
 }
 
-/// The places an operation is done at, as JSON pointers.
-fn pointers(document: &Value, operation: &JsonPatchOperation) -> Result<Vec<String>, Diagnostic> {
-    let below = operation.path.as_deref().unwrap_or_default();
+/// The places at which the `path` of an operation begins, as JSON pointers.
+fn places(document: &Value, operation: &JsonPatchOperation) -> Result<Vec<String>, Diagnostic> {
     let Some(said) = operation.json_path.as_deref().filter(|path| !path.is_empty()) else {
-        return Ok(vec![below.to_owned()]);
+        return Ok(vec![String::new()]);
     };
     let fault = |message: String| Diagnostic::new(FieldPath::field("jsonPath"), INVALID, message);
     let rooted = match said.chars().next() {
@@ -77,10 +81,11 @@ fn pointers(document: &Value, operation: &JsonPatchOperation) -> Result<Vec<Stri
     if rooted == "$" {
         return Err(fault("`$` is the whole document; say which part of it is meant".to_owned()));
     }
-    let path =
-        JsonPath::parse(&standard(&rooted)).map_err(|error| fault(format!("{said:?} is no JSON path: {error}")))?;
+    let rooted = standard(&rooted);
+    limits::check_path(&rooted).map_err(fault)?;
+    let path = JsonPath::parse(&rooted).map_err(|error| fault(format!("{said:?} is no JSON path: {error}")))?;
     let found = path.query_located(document);
-    let found: Vec<String> = found.locations().map(|place| joined(&place.to_json_pointer(), below)).collect();
+    let found: Vec<String> = found.locations().map(|place| place.to_json_pointer()).collect();
     if found.is_empty() {
         let message =
             format!("nothing is at {said:?}; to add what isn't there, name its parent here and the new field in path");
@@ -98,8 +103,8 @@ fn standard(path: &str) -> Cow<'_, str> {
 
 /// A pointer, and one from there.
 fn joined(pointer: &str, below: &str) -> String {
-    if below.is_empty() {
-        return pointer.to_owned();
+    if pointer.is_empty() || below.is_empty() {
+        return format!("{pointer}{below}");
     }
     format!("{}/{}", pointer.trim_end_matches('/'), below.strip_prefix('/').unwrap_or(below))
 }
@@ -116,13 +121,14 @@ fn at(operation: &JsonPatchOperation, pointer: &str) -> Value {
 }
 
 /// Makes the objects and lists that lead to `pointer`: a list where the next step is a number or `-`.
-fn make_way(document: &mut Value, pointer: &str) {
+fn make_way(document: &mut Value, pointer: &str, allowance: &mut Allowance) -> Result<(), String> {
     let steps: Vec<String> =
         pointer.split('/').skip(1).map(|step| step.replace("~1", "/").replace("~0", "~")).collect();
     let mut place = document;
     for (step, next) in steps.iter().zip(steps.iter().skip(1)) {
-        let Some(child) = child(place, step) else { return };
+        let Some(child) = child(place, step) else { break };
         if child.is_null() {
+            allowance.fill(next.parse().unwrap_or(1).max(1))?;
             *child = match next.parse() {
                 Ok(index) => Value::Array(vec![Value::Null; index]),
                 Err(_) if next == "-" => Value::Array(Vec::new()),
@@ -131,6 +137,7 @@ fn make_way(document: &mut Value, pointer: &str) {
         }
         place = child;
     }
+    Ok(())
 }
 
 /// What is one step further, `null` where it would be next; nothing where it can't be.
@@ -156,7 +163,7 @@ mod tests {
     fn patched(mut document: Value, operations: Value) -> (Value, Vec<String>) {
         let operations: Vec<JsonPatchOperation> = serde_json::from_value(operations).unwrap();
         let faults = apply(&mut document, &operations, "patches");
-        (document, faults.iter().map(ToString::to_string).collect())
+        (document, faults.err().iter().map(ToString::to_string).collect())
     }
 
     #[test]
@@ -174,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn add_makes_its_way_and_a_failure_undoes_it() {
+    fn add_makes_its_way() {
         let operations = json!([{ "op": "add", "path": "/a/b~1c/0/d", "value": 1 }]);
         assert_eq!(patched(json!({}), operations), (json!({ "a": { "b/c": [{ "d": 1 }] } }), vec![]));
         let (document, faults) = patched(json!({ "a": 1 }), json!([{ "op": "add", "path": "/b/c/5", "value": 1 }]));
@@ -184,15 +191,35 @@ mod tests {
     }
 
     #[test]
-    fn one_that_fails_leaves_the_others() {
+    fn the_first_that_fails_is_named() {
         let operations = json!([
-            { "op": "replace", "path": "/nope", "value": 1 },
-            { "op": "add", "path": "/b" },
             { "op": "add", "path": "/b", "value": 2 },
+            { "op": "add", "path": "/b" },
+            { "op": "replace", "path": "/nope", "value": 1 },
         ]);
-        let (document, faults) = patched(json!({ "a": 1 }), operations);
-        assert_eq!(document, json!({ "a": 1, "b": 2 }));
-        assert_eq!(faults.len(), 2);
-        assert!(faults.iter().any(|fault| fault.starts_with("patches[1].value:")), "{faults:?}");
+        let (_, faults) = patched(json!({ "a": 1 }), operations);
+        assert!(faults[0].starts_with("patches[1].value:"), "{faults:?}");
+    }
+
+    #[test]
+    fn a_few_lines_take_neither_all_memory_nor_all_time() {
+        let add = |path: &str| json!([{ "op": "add", "path": path, "value": 1 }]);
+        let remove = |path: &str| json!([{ "op": "remove", "jsonPath": path }]);
+        let doubling = (0..40).map(|at| json!({ "op": "copy", "from": "/a", "path": format!("/a/x{at}") }));
+        let sinking = (0..200).map(|_| json!({ "op": "copy", "from": "/a", "path": "/a/x" }));
+        for (operations, wanted) in [
+            (add("/x/99999999999"), "add too much"),
+            (doubling.collect(), "add too much"),
+            (sinking.collect(), "inside each other"),
+            (add(&"/x".repeat(100_000)), "inside each other"),
+            (remove(&format!("{}.a{}", "[?@".repeat(30), "]".repeat(30))), "brackets"),
+            (remove(&"[*,*,*,*]".repeat(12)), "alternatives"),
+            (remove("..*..*..*"), "`..`"),
+            (remove("[?$[?$[?$.a]]]"), "`$`"),
+            (remove(r"[?@.name == '\'$((((((((......']"), "nothing is at"),
+        ] {
+            let (_, faults) = patched(json!({ "a": {} }), operations);
+            assert!(faults[0].contains(wanted), "{faults:?}, not {wanted}");
+        }
     }
 }

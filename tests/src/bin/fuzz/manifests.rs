@@ -1,14 +1,7 @@
-//! `make fuzz`: broken manifests for everything that reads them, until the time is up. None may panic, take long, or leave more behind
-//! than one that starts from nothing.
+//! Broken manifests for everything that reads them. None may leave more behind than one that starts from nothing.
 
-use std::panic::{self, AssertUnwindSafe};
-use std::path::PathBuf;
-use std::process::ExitCode;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
 
-use anyhow::Context as _;
-use clap::Parser;
 use gateway_shared::api::kubernetes::metadata::Object as _;
 use gateway_shared::explain::explain;
 use gateway_shared::explain::facts::Facts;
@@ -20,15 +13,13 @@ use gateway_shared::pipeline::{self, Outcome};
 use gateway_shared::trace::request::Request;
 use gateway_shared::trace::trace;
 use gateway_shared::xds::table::{Change, ResourceType};
+use gateway_tests::cases::Case;
 use gateway_tests::cases::mutants::mutant;
-use gateway_tests::cases::{self, Case};
 use gateway_tests::dice::Dice;
 use gateway_tests::invariants;
 
 /// The most changes to one case.
 const CHANGES: usize = 6;
-/// An input that takes longer is a fault: its size is that of a golden case. Builds without optimization are slow.
-const LONGEST: Duration = Duration::from_secs(20);
 /// What is put into the text as it is, where it may break the syntax.
 const GARBAGE: &[&str] = &[
     "\0",
@@ -51,77 +42,8 @@ const GARBAGE: &[&str] = &[
     "%",
 ];
 
-/// Throws broken manifests at translation, statuses, explanation and trace.
-#[derive(Debug, Parser)]
-struct Asked {
-    /// Folders of cases to break, each with an in.yaml and maybe a config.yaml and an externals.yaml
-    #[arg(required = true)]
-    folders: Vec<PathBuf>,
-    /// Only cases whose name contains this
-    #[arg(long, default_value = "")]
-    only: String,
-    /// For how many minutes
-    #[arg(long, default_value_t = 1)]
-    minutes: u64,
-    /// Which inputs: the same seed makes the same ones
-    #[arg(long, default_value_t = 1)]
-    seed: u64,
-    /// Keep what is at fault in this folder
-    #[arg(long, default_value = ".")]
-    keep: PathBuf,
-}
-
-fn main() -> ExitCode {
-    match run(&Asked::parse()) {
-        Ok(0) => ExitCode::SUCCESS,
-        Ok(_) => ExitCode::FAILURE,
-        Err(error) => {
-            eprintln!("error: {error:#}");
-            ExitCode::FAILURE
-        }
-    }
-}
-
-/// Where the last panic was, and what it said.
-static PANIC: Mutex<String> = Mutex::new(String::new());
-
-/// Breaks cases until the time is up; says how many inputs were at fault.
-fn run(Asked { folders, only, minutes, seed, keep }: &Asked) -> anyhow::Result<usize> {
-    let cases = cases::read(folders, only)?;
-    panic::set_hook(Box::new(|panic| {
-        *PANIC.lock().unwrap_or_else(PoisonError::into_inner) = panic.to_string();
-    }));
-    let (began, mut dice) = (Instant::now(), Dice::new(*seed));
-    let (mut inputs, mut faults, mut slowest) = (0_usize, 0_usize, Duration::ZERO);
-    while began.elapsed() < Duration::from_secs(minutes * 60) {
-        let Some(case) = dice.pick(&cases) else { break };
-        let text = broken(case, &cases, &mut dice);
-        inputs += 1;
-        let started = Instant::now();
-        let read = panic::catch_unwind(AssertUnwindSafe(|| read(case, &text)));
-        let took = started.elapsed();
-        slowest = slowest.max(took);
-        let fault = match read {
-            Err(_) => PANIC.lock().unwrap_or_else(PoisonError::into_inner).clone(),
-            Ok(Some(wrong)) => wrong,
-            Ok(None) if took > LONGEST => format!("it took {took:.1?}"),
-            Ok(None) => continue,
-        };
-        faults += 1;
-        let file = keep.join(format!("fuzz-{seed}-{inputs}.yaml"));
-        std::fs::write(&file, &text).with_context(|| file.display().to_string())?;
-        println!("{}, made from {}: {fault}", file.display(), case.name);
-    }
-    println!(
-        "{inputs} inputs in {:.0?} (seed {seed}), {faults} at fault; the slowest took {slowest:.1?}; at most {} of memory",
-        began.elapsed(),
-        most_memory()
-    );
-    Ok(faults)
-}
-
 /// A case with some of its values replaced, maybe objects of another one beside them, and maybe its text damaged.
-fn broken(case: &Case, cases: &[Case], dice: &mut Dice) -> String {
+pub(super) fn broken(case: &Case, cases: &[Case], dice: &mut Dice) -> String {
     let mut text = case.manifests.clone();
     if dice.below(3) == 0
         && let Some(other) = dice.pick(cases)
@@ -153,7 +75,7 @@ fn damage(text: &mut String, dice: &mut Dice) {
 }
 
 /// Does with manifests all that anybody does; says what is wrong with the result.
-fn read(case: &Case, text: &str) -> Option<String> {
+pub(super) fn read(case: &Case, text: &str) -> Option<String> {
     let outcome = case.applied(text);
     let _statuses = case.statuses(&outcome);
     ask(&outcome);
@@ -204,11 +126,4 @@ fn ask(outcome: &Outcome) {
             }
         }
     }
-}
-
-/// The most memory this process ever had, as Linux says it.
-fn most_memory() -> String {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
-    line.map_or_else(|| "unknown".to_owned(), |most| most.trim().to_owned())
 }

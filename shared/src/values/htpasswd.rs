@@ -1,0 +1,59 @@
+//! Users and their passwords, as `htpasswd -s` writes them. Envoy refuses a listener over one line that it can't read.
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
+/// How long a SHA-1 is.
+const SHA1: usize = 20;
+
+/// The list as Envoy reads it: without the blanks and carriage returns that editors leave around lines.
+///
+/// # Errors
+/// What is wrong with which line. Nothing of the line is repeated.
+pub fn read(written: &[u8]) -> Result<String, String> {
+    let written = String::from_utf8_lossy(written);
+    let lines: Vec<&str> = written.trim_start_matches('\u{feff}').split('\n').map(str::trim).collect();
+    let mut users = BTreeMap::new();
+    for (number, line) in (1..).zip(&lines).filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
+        let user = user(line).map_err(|wrong| format!("line {number}: {wrong}"))?;
+        if let Some(first) = users.insert(user, number) {
+            return Err(format!("line {number} is for the same user as line {first}; remove one of them"));
+        }
+    }
+    if users.is_empty() { Err("there is no user; add one with `htpasswd -s`".to_owned()) } else { Ok(lines.join("\n")) }
+}
+
+/// The user of a line that has the SHA-1 of a password, too.
+fn user(line: &str) -> Result<&str, &'static str> {
+    let both = line.split_once(':').filter(|(user, _)| !user.is_empty());
+    let (user, password) = both.ok_or("a user, a colon and a password are wanted")?;
+    let hash = password.strip_prefix("{SHA}").ok_or("only {SHA} passwords work, as `htpasswd -s` makes them")?;
+    let decoded = STANDARD.decode(hash).map_err(|_| "the password behind {SHA} isn't base64")?;
+    if decoded.len() == SHA1 { Ok(user) } else { Err("the password behind {SHA} isn't a SHA-1") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `H` stands for a good password.
+    fn of(text: &str) -> Result<String, String> {
+        const GOOD: &str = ":{SHA}0DPiKuNIrrVmD8IUCuw1hQxNqZc=";
+        read(text.replace(":H", GOOD).as_bytes()).map(|list| list.replace(GOOD, ":H"))
+    }
+
+    #[test]
+    fn what_editors_leave_goes() {
+        assert_eq!(of("\u{feff}a:H \r\n \n # ops\nb:H\r").unwrap(), "a:H\n\n# ops\nb:H");
+    }
+
+    #[test]
+    fn only_lists_that_envoy_reads_are_good() {
+        for bad in ["", " ", "a", "a:plain", "a:{SHA}***", "a:{SHA}YQ==", "a:$apr1$x$y", ":H"] {
+            assert!(of(bad).is_err(), "{bad}");
+        }
+        assert_eq!(of("a:H\nb:H\na:H").unwrap_err(), "line 3 is for the same user as line 1; remove one of them");
+    }
+}

@@ -1,0 +1,234 @@
+//! Broken values for one parser. Each stands where a user or a server would put it, and goes the whole way to what proxies are served.
+
+use std::sync::Arc;
+
+use anyhow::ensure;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use gateway_agent::externals::discovery;
+use gateway_shared::config::Config;
+use gateway_shared::gatewayapi::status::object::object_statuses;
+use gateway_shared::pipeline;
+use gateway_shared::resources::externals::Externals;
+use gateway_shared::resources::{Resources, decode};
+use gateway_shared::xds::table::Table;
+use gateway_tests::certificates::{Authority, Pair};
+use gateway_tests::dice::Dice;
+use gateway_tests::manifests::{GATEWAY, file, http_route, service};
+use gateway_tests::pieces::CONDITIONS;
+use serde_json::{Value, json};
+
+/// So many inputs that passed are kept to be broken further, if they are no longer than this.
+const KEPT: (usize, usize) = (256, 2048);
+/// The longest input, in bytes.
+const LONGEST: usize = 64 << 10;
+/// What means something to one parser or another, with `|` in between.
+const PIECES: &str = "\0|\r|\n| |#|:|é|\u{feff}|\"|\\|\\u0000|\\n|{|}|[|]|,|null|-1|99999999999|=|%|/|/0|/-|~|..|*|[?@|$|@|?|[::1]|:0|-----";
+
+const ISSUER: &str = "https://id.example.com";
+const PASSWORDS: &str = "ann:{SHA}0DPiKuNIrrVmD8IUCuw1hQxNqZc=\nan:{SHA}0DPiKuNIrrVmD8IUCuw1hQxNqZc=\r\n";
+const EXPRESSION: &str =
+    "request.headers['a'].startsWith('b') && !(size(request.path) + 1 in [2, 3u]) ? {'a': 1.5}.a > -1.0 : false";
+const DISCOVERED: &str = r#"{"authorization_endpoint":"https://id.example.com/auth?a=b","token_endpoint":"https://id.example.com:8443/token","end_session_endpoint":"https://id.example.com/out"}"#;
+const PATCHES: [&str; 2] = [
+    r#"[{"op":"add","jsonPath":"..routes[?(@.name =~ 'cart')]","path":"/metadata/filter_metadata/a/b/0","value":{"c":[1]}}]"#,
+    r#"[{"op":"copy","from":"/virtual_hosts/0/routes/0","path":"/virtual_hosts/0/routes/-"},{"op":"remove","jsonPath":"$.virtual_hosts[0:1].routes[0,1].name"}]"#,
+];
+
+/// What reads values that users or servers send.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum Parser {
+    /// Users and passwords
+    Htpasswd,
+    /// Keys that tokens are signed with
+    Jwks,
+    /// What an OpenID Connect issuer says of itself
+    Discovery,
+    /// JSON patches with JSON paths
+    Patches,
+    /// Expressions in rules of authorization
+    Cel,
+    /// Certificates, keys, authorities and lists of revoked certificates
+    Pem,
+}
+
+/// A value, and where it stands.
+#[derive(Clone, Debug)]
+pub(super) struct Input {
+    pub(super) field: &'static str,
+    pub(super) bytes: Vec<u8>,
+}
+
+/// A parser with all that is around it.
+pub(super) struct Target {
+    parser: Parser,
+    around: Resources,
+    config: Config,
+    good: Vec<Input>,
+    kept: Vec<Input>,
+}
+
+impl Target {
+    /// # Errors
+    /// When a good value doesn't pass: broken ones would then show nothing.
+    pub(super) fn new(parser: Parser) -> anyhow::Result<Self> {
+        let route = http_route("cart", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
+        let around =
+            decode::manifests("around", &file(&[GATEWAY, &route, &service("shop", "cart", &[("10.0.0.1", 80)])]));
+        let around = around.objects.into_iter().map(|decoded| decoded.object).collect();
+        let config = Config { serving: true, strict: true, envoy_patch_policy_enabled: true, ..Config::default() };
+        let good = good(parser).into_iter().map(|(field, text)| Input { field, bytes: text.into() }).collect();
+        let target = Self { parser, around, config, good, kept: Vec::new() };
+        for input in &target.good {
+            ensure!(target.served(input).is_some(), "{} doesn't pass", String::from_utf8_lossy(&input.bytes));
+        }
+        Ok(target)
+    }
+
+    /// One that passed, with some changes.
+    pub(super) fn broken(&self, dice: &mut Dice) -> Input {
+        let from = if self.kept.is_empty() || dice.below(2) == 0 { &self.good } else { &self.kept };
+        let mut input = dice.pick(from).cloned().unwrap_or(Input { field: "", bytes: Vec::new() });
+        for _ in 0..=dice.below(3) {
+            match pem::parse(&input.bytes) {
+                // What is inside has parsers of its own.
+                Ok(block) if dice.below(4) > 0 => {
+                    let mut inside = block.contents().to_vec();
+                    damage(&mut inside, dice);
+                    input.bytes = pem::encode(&pem::Pem::new(block.tag(), inside)).into();
+                }
+                _ => damage(&mut input.bytes, dice),
+            }
+        }
+        input
+    }
+
+    /// Keeps one that passed, so that changes add up.
+    pub(super) fn remember(&mut self, input: &Input, dice: &mut Dice) {
+        let (most, longest) = KEPT;
+        if self.kept.len() == most {
+            self.kept.swap_remove(dice.below(most));
+        }
+        if input.bytes.len() <= longest {
+            self.kept.push(input.clone());
+        }
+    }
+
+    /// What proxies are served with `input`, where no status has anything against it.
+    pub(super) fn served(&self, input: &Input) -> Option<Arc<Table>> {
+        let mut resources = self.around.clone();
+        if self.parser == Parser::Discovery {
+            let oidc = [(ISSUER.into(), Ok(discovery::endpoints(&input.bytes).ok()?.into()))].into();
+            resources.set_externals(Arc::new(Externals { oidc, ..Externals::default() }));
+        }
+        for object in self.objects(input)? {
+            resources.insert(decode::manifests(input.field, &object.to_string()).objects.pop()?.object);
+        }
+        let mut outcome = pipeline::run(&resources, &self.config, &mut pipeline::Cache::default());
+        let statuses = object_statuses(&resources, &self.config, &outcome.translation, None, &outcome.served());
+        let is_refused = serde_json::to_string(&statuses).ok()?.contains(r#""reason":"Invalid"#);
+        outcome.snapshots.pop_first().filter(|_| !is_refused).map(|(_, snapshot)| snapshot.table)
+    }
+
+    /// The objects that have `input` in them, or ask for it.
+    fn objects(&self, input: &Input) -> Option<Vec<Value>> {
+        let text = String::from_utf8_lossy(&input.bytes);
+        let named = json!({"name": "it"});
+        let guard = |field: &str, value: Value| policy("SecurityPolicy", json!({field: value}));
+        Some(match self.parser {
+            Parser::Htpasswd => vec![guard("basicAuth", json!({"users": named})), secret("infra", "it", [input])],
+            Parser::Jwks => vec![guard("jwt", json!({"providers": [{"name": "a", "localJWKS": {"inline": text}}]}))],
+            Parser::Cel => vec![guard("authorization", json!({"rules": [{"action": "Allow", "cel": text}]}))],
+            Parser::Discovery => {
+                let keys = ["client-secret", "hmac-secret"].map(|field| Input { field, bytes: field.into() });
+                vec![
+                    guard("oidc", json!({"provider": {"issuer": ISSUER}, "clientID": "a", "clientSecret": named})),
+                    secret("infra", "it", &keys),
+                    secret(&self.config.controller_namespace, gateway_shared::names::OIDC_HMAC_SECRET, &keys),
+                ]
+            }
+            Parser::Patches => {
+                let of_type = "type.googleapis.com/envoy.config.route.v3.RouteConfiguration";
+                let patch = |operation| json!({"type": of_type, "name": "infra/edge/http", "operation": operation});
+                let patches: Value = serde_json::from_str::<Vec<Value>>(&text).ok()?.into_iter().map(patch).collect();
+                vec![policy("EnvoyPatchPolicy", json!({"type": "JSONPatch", "jsonPatches": patches}))]
+            }
+            Parser::Pem => {
+                let listener =
+                    json!({"name": "https", "protocol": "HTTPS", "port": 8443, "tls": {"certificateRefs": [named]}});
+                let trust = json!({"caCertificateRefs": [named], "crl": {"refs": [named]}});
+                vec![
+                    json!({
+                        "apiVersion": "gateway.networking.k8s.io/v1", "kind": "Gateway",
+                        "metadata": {"name": "edge", "namespace": "infra"},
+                        "spec": {"gatewayClassName": "eg", "listeners": [listener]},
+                    }),
+                    policy("ClientTrafficPolicy", json!({"tls": {"clientValidation": trust}})),
+                    secret("infra", "it", self.good.iter().chain([input])),
+                ]
+            }
+        })
+    }
+}
+
+/// Values that pass, by their field.
+fn good(parser: Parser) -> Vec<(&'static str, String)> {
+    match parser {
+        Parser::Htpasswd => vec![(".htpasswd", PASSWORDS.to_owned())],
+        Parser::Cel => vec![("cel", EXPRESSION.to_owned())],
+        Parser::Discovery => vec![("discovery", DISCOVERED.to_owned())],
+        Parser::Patches => PATCHES.map(|patch| ("patches", patch.to_owned())).into(),
+        Parser::Jwks => {
+            // The generator of the curve.
+            let (x, y) = ("axfR8uEsQkf4vOblY6RA8ncDfYEt6zOg9KE5RdiYwpY", "T-NC4v4af5uO5-tKfA-eFivOM1drMV7Oy7ZAaDe_UfU");
+            let keys = [
+                json!({"kty": "RSA", "alg": "RS256", "kid": "a", "n": "wxyz".repeat(43), "e": "AQAB"}),
+                json!({"kty": "EC", "alg": "ES256", "crv": "P-256", "x": x, "y": y}),
+                json!({"kty": "OKP", "alg": "EdDSA", "crv": "Ed25519", "x": x}),
+                json!({"kty": "oct", "alg": "HS256", "k": x}),
+            ];
+            keys.map(|key| ("jwks", json!({"keys": [key]}).to_string())).into()
+        }
+        Parser::Pem => {
+            let authority = Authority::new();
+            let Pair { certificate, key } = authority.certificate("shop.example.com");
+            let (own, revoked) = (authority.certificate_of_its_own(), authority.revoked(&["gone.example.com"]));
+            vec![("tls.crt", certificate), ("tls.key", key), ("ca.crt", own), ("ca.crl", revoked)]
+        }
+    }
+}
+
+/// Changes a byte, takes some out, puts some in, or repeats some up to thousands of times.
+fn damage(bytes: &mut Vec<u8>, dice: &mut Dice) {
+    let from = dice.below(bytes.len() + 1);
+    let reach = 2 << dice.below(6);
+    let to = bytes.len().min(from + dice.below(reach));
+    let added: Vec<u8> = match dice.below(6) {
+        0 | 1 => return bytes.get_mut(from).into_iter().for_each(|byte| *byte ^= 1 << dice.below(8)),
+        2 => return drop(bytes.drain(from..to)),
+        3 => dice.pick(&PIECES.split('|').collect::<Vec<_>>()).copied().unwrap_or_default().into(),
+        4 => dice.text(CONDITIONS).into(),
+        _ => bytes.get(from..to).unwrap_or_default().repeat(1 << dice.below(13).min(dice.below(13))),
+    };
+    bytes.splice(from..from, added);
+    bytes.truncate(LONGEST);
+}
+
+/// A policy on the Gateway.
+fn policy(kind: &str, mut spec: Value) -> Value {
+    if let Some(spec) = spec.as_object_mut() {
+        spec.insert(
+            "targetRef".to_owned(),
+            json!({"group": "gateway.networking.k8s.io", "kind": "Gateway", "name": "edge"}),
+        );
+    }
+    let metadata = json!({"name": "it", "namespace": "infra"});
+    json!({"apiVersion": "gateway.envoyproxy.io/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec})
+}
+
+/// A Secret with these entries; of two for one field the later counts.
+fn secret<'i>(namespace: &str, name: &str, entries: impl IntoIterator<Item = &'i Input>) -> Value {
+    let data: Value = entries.into_iter().map(|it| (it.field, STANDARD.encode(&it.bytes))).collect();
+    let metadata = json!({"name": name, "namespace": namespace});
+    json!({"apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/tls", "metadata": metadata, "data": data})
+}
