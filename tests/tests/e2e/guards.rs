@@ -362,3 +362,25 @@ stringData: {ann: key-of-ann}
     println!("12 changes of the guard: {} requests, {} got in", tally.total(), tally.total() - tally.failed.len());
     assert!(tally.answered.is_empty() && others.is_empty() && tally.total() > 100, "{:?} {others:?}", tally.answered);
 }
+
+/// The Secret `shop/name` with these entries.
+fn secret(name: &str, entries: &str) -> String {
+    format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: {name}, namespace: shop}}\nstringData: {{{entries}}}")
+}
+
+#[tokio::test]
+async fn a_key_opens_no_route_without_keys_nor_one_where_two_clients_have_it() {
+    let by =
+        |secrets: &str| format!("  apiKeyAuth: {{credentialRefs: [{secrets}], extractFrom: [{{headers: [x-key]}}]}}");
+    let documents = [
+        secret("ann", "ann: key"),
+        secret("bob", "bob: key"),
+        secret("nobody", ""),
+        guarded("good", &by("{name: ann}")),
+        guarded("revoked", &by("{name: nobody}")),
+        guarded("twice", &by("{name: ann}, {name: bob}")),
+    ];
+    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let at = |name: &str| get(&format!("{name}.example.com/")).header("x-key", "key");
+    statuses(&serving, &[(at("good"), 200), (at("revoked"), 500), (at("twice"), 500)]).await;
+}

@@ -35,6 +35,10 @@ pub(super) fn api_key_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result
             credentials.push(ApiKeyCredential { client: client.into(), key: PrivateBytes::from(key) });
         }
     }
+    // On a route without keys of its own Envoy takes those of the filter, which are another route's.
+    if credentials.is_empty() && reading.view.config().strict {
+        return Err(invalid("these Secrets hold no key; add one for each client".to_owned()).within("credentialRefs"));
+    }
     if let Some(header) = forward_client_id_header {
         check_header(header).map_err(|fault| fault.within("forwardClientIDHeader"))?;
     }
