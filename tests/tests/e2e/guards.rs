@@ -8,10 +8,10 @@ use axum::Router;
 use axum::routing::{get as answer, post};
 use gateway_tests::client::{Answer, Ask, get};
 use gateway_tests::load::Load;
-use gateway_tests::manifests::{http_route, service};
+use gateway_tests::manifests::{GATEWAY, http_route, service};
 use tokio::net::TcpListener;
 
-use crate::{Serving, with_policy};
+use crate::{Serving, policy, with_policy};
 
 /// The key of the tokens below, as a set of keys.
 const KEYS: &str =
@@ -383,4 +383,39 @@ async fn a_key_opens_no_route_without_keys_nor_one_where_two_clients_have_it() {
     let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
     let at = |name: &str| get(&format!("{name}.example.com/")).header("x-key", "key");
     statuses(&serving, &[(at("good"), 200), (at("revoked"), 500), (at("twice"), 500)]).await;
+}
+
+/// A Gateway that takes ListenerSets, and has the listeners `a` and `b` for `a.example.com` and `b.example.com` on its one port.
+fn two_listeners() -> String {
+    let all = "{namespaces: {from: All}}";
+    let [a, b] = ["a", "b"].map(|name| {
+        format!(
+            "  - {{name: {name}, protocol: HTTP, port: PORT, hostname: {name}.example.com, allowedRoutes: {all}}}\n"
+        )
+    });
+    let listeners = format!("  allowedListeners: {all}\n  listeners:\n{a}{b}");
+    GATEWAY.replace("port: 8080", "port: PORT").replace("  listeners:\n", &listeners)
+}
+
+/// A SecurityPolicy for one listener of the Gateway.
+fn on_listener(name: &str, asks: &str) -> String {
+    policy("SecurityPolicy", name, asks)
+        .replace("namespace: shop", "namespace: infra")
+        .replace("kind: HTTPRoute, name:", "kind: Gateway, name: edge, sectionName:")
+}
+
+#[tokio::test]
+async fn a_merged_policy_asks_at_each_listener_what_is_asked_there() {
+    let asked = |more: &str| format!("  extAuth: {{http: {{backendRefs: [{{name: stock, port: 80}}]{more}}}}}");
+    let documents = [
+        on_listener("a", &asked(", path: /status/200")),
+        on_listener("b", &asked(", path: /status/403")),
+        http_route("both", "  rules: [{backendRefs: [{name: cart, port: 80}]}]"),
+        policy("SecurityPolicy", "both", &format!("  mergeType: StrategicMerge\n{}", asked(""))),
+        service("infra", "stock", &[("127.0.0.1", 1)]),
+    ];
+    let documents = documents.each_ref().map(String::as_str);
+    let Some(serving) = Serving::with_gateway(&two_listeners(), &documents).await else { return };
+    serving.ask(&get("a.example.com/")).await;
+    statuses(&serving, &[(get("b.example.com/"), 403)]).await;
 }

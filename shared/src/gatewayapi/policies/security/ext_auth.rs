@@ -73,7 +73,7 @@ pub(super) fn ext_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Ext
         context_extension(reading, told).map_err(|fault| fault.within_item("contextExtensions", index))
     });
     Ok(ExtAuth {
-        name: name(reading.source.owner("extAuth")),
+        name: filter_name(reading),
         grpc: grpc
             .as_ref()
             .map(|_| GrpcExtAuthService { destination: destination.clone(), authority: authority.clone() }),
@@ -96,6 +96,17 @@ pub(super) fn ext_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Ext
         context_extensions: context.collect::<Result<_, _>>()?,
         status_on_error: *status_on_error,
     })
+}
+
+/// Routes of a port share the filter of one name, and a policy asks something else with each one that it is merged with.
+fn filter_name(reading: &Reading<'_, '_, '_>) -> String {
+    let owner = reading.source.owner("extAuth");
+    match reading.source.above {
+        Some(above) if reading.view.config().strict && above.id != owner.id && above.spec.get("extAuth").is_some() => {
+            format!("{}/with/{}", name(owner), above.id.key)
+        }
+        _ => name(owner),
+    }
 }
 
 /// The host the service is asked by: that of the first backend.
