@@ -9,7 +9,9 @@ use axum::routing::{get as answer, post};
 use gateway_tests::client::{Answer, Ask, get};
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
-use tokio::net::TcpListener;
+use gateway_tests::wait::PATIENCE;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
 
 use crate::{Serving, policy, with_policy};
 
@@ -418,4 +420,23 @@ async fn a_merged_policy_asks_at_each_listener_what_is_asked_there() {
     let Some(serving) = Serving::with_gateway(&two_listeners(), &documents).await else { return };
     serving.ask(&get("a.example.com/")).await;
     statuses(&serving, &[(get("b.example.com/"), 403)]).await;
+}
+
+#[tokio::test]
+async fn a_path_is_denied_whatever_bytes_its_query_has() {
+    let rules = "  authorization:
+    defaultAction: Allow
+    rules: [{action: Deny, principal: {clientCIDRs: [0.0.0.0/0]}, operation: {path: {type: PathPrefix, value: /admin}}}]";
+    let Some(serving) = Serving::start(&[&guarded("a", rules)]).await else { return };
+    serving.ask(&get("a.example.com/")).await;
+    // No client library sends this: the preface of HTTP/2, empty settings, and the headers of one GET.
+    let sent = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0\
+                 \0\0\x1b\x01\x05\0\0\0\x01\x82\x86\x04\x08/admin?\xff\x01\x0da.example.com";
+    let mut stream = TcpStream::connect(("127.0.0.1", serving.port)).await.unwrap();
+    stream.write_all(sent).await.unwrap();
+    let mut answer: Vec<u8> = Vec::new();
+    while !String::from_utf8_lossy(&answer).contains("RBAC: access denied") {
+        let read = tokio::time::timeout(PATIENCE, stream.read_buf(&mut answer)).await;
+        assert!(matches!(read, Ok(Ok(1..))), "not denied: {}", String::from_utf8_lossy(&answer));
+    }
 }

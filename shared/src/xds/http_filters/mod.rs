@@ -94,7 +94,7 @@ const ORDER: &[Kind] = &[
         route: extensions::dynamic_module::route,
     },
     Kind { name: "envoy.filters.http.geoip", chain: security::geo_ip::chain, route: NOTHING },
-    Kind { name: "envoy.filters.http.rbac", chain: access, route: access_of_route },
+    Kind { name: "envoy.filters.http.rbac", chain: access, route: dynamic_forward_proxy::route },
     Kind {
         name: "envoy.filters.http.local_ratelimit",
         chain: rate_limit::local::chain,
@@ -139,11 +139,6 @@ fn access(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<Htt
     Ok(filters)
 }
 
-fn access_of_route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
-    security::authorization::route(route, source, listener);
-    dynamic_forward_proxy::route(route, source, listener);
-}
-
 fn header_mutation(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     Ok(super::listener::header_mutation::late_mutations(chained.listener.headers.as_ref())?.into_iter().collect())
 }
@@ -181,7 +176,8 @@ pub(super) fn http_filters(source: &HcmSource<'_>) -> Result<Vec<HttpFilter>, In
 }
 
 /// Adds what a route says to each kind of filter.
-pub(super) fn configure_route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
+pub(super) fn configure_route(route: &mut Route, source: &HttpRoute, listener: &HttpListener, strict: bool) {
+    security::authorization::route(route, source, strict);
     for kind in ORDER {
         (kind.route)(route, source, listener);
     }

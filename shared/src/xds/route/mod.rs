@@ -45,6 +45,7 @@ pub(super) fn envoy_route(
     shared: &SharedClusters,
     alt_svc: Option<&HeaderValueOption>,
     closed: bool,
+    strict: bool,
 ) -> Result<Route, Invalid> {
     let named = Route {
         name: source.name.to_string(),
@@ -71,7 +72,7 @@ pub(super) fn envoy_route(
         ..named
     };
     made.response_headers_to_add.extend(alt_svc.cloned());
-    configure_route(&mut made, source, listener);
+    configure_route(&mut made, source, listener, strict);
     Ok(made)
 }
 

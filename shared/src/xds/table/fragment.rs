@@ -113,7 +113,7 @@ pub(in crate::xds) fn fragment(source: &HttpRoute, context: &RouteContext<'_>) -
 
 /// The encoded route; one that is `closed` answers 500.
 fn encoded(source: &HttpRoute, context: &RouteContext<'_>, closed: bool) -> Result<Box<[u8]>, Invalid> {
-    let mut route = envoy_route(source, context.listener, context.shared, context.alt_svc, closed)?;
+    let mut route = envoy_route(source, context.listener, context.shared, context.alt_svc, closed, context.strict)?;
     route.request_headers_to_remove.extend(context.location_headers.iter().map(|name| (*name).to_owned()));
     Ok(encode(&route).into_boxed_slice())
 }

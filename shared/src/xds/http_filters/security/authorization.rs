@@ -37,8 +37,6 @@ use crate::xds::message::values::uint32;
 use crate::xds::problem::Invalid;
 
 const NAME: &str = "envoy.filters.http.rbac";
-/// What may stand behind the path itself.
-const BEHIND_PATH: &str = r"\?.*|#.*|;.*|$)";
 
 pub(in crate::xds::http_filters) fn chain(
     _: &HcmSource<'_>,
@@ -48,8 +46,8 @@ pub(in crate::xds::http_filters) fn chain(
     Ok(wanted.then(|| crate::xds::http_filters::filter(NAME, &Rbac::default())).into_iter().collect())
 }
 
-pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    if let Some(Ok(matcher)) = rules(source).map(rules_of_requests) {
+pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, strict: bool) {
+    if let Some(Ok(matcher)) = rules(source).map(|rules| rules_of_requests(rules, strict)) {
         let config = RbacPerRoute { rbac: Some(Rbac { matcher: Some(matcher), ..Rbac::default() }) };
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));
     }
@@ -62,21 +60,21 @@ pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, listener: &HttpLis
         let message = "its rules ask where clients are, and the listener has no database that tells";
         return Err(Invalid::new("security.authorization", message));
     }
-    rules_of_requests(rules).map(drop)
+    rules_of_requests(rules, true).map(drop)
 }
 
 fn rules(source: &HttpRoute) -> Option<&Authorization> {
     source.security.as_ref()?.authorization.as_deref()
 }
 
-fn rules_of_requests(source: &Authorization) -> Result<Matcher, Invalid> {
+fn rules_of_requests(source: &Authorization, strict: bool) -> Result<Matcher, Invalid> {
     first_match(source, |rule| {
         let AuthorizationRule { name: _, action: _, operation, principal, cel } = rule;
         let Principal { client_cidrs, jwt, headers, client_ip_geo_locations } = principal;
         let mut all = Vec::new();
         if let Some(Operation { methods, path }) = operation {
             all.extend(any(methods.iter().map(|method| header_is(":method", method.as_str(), true)).collect()));
-            all.extend(path.as_ref().map(path_is).transpose()?);
+            all.extend(path.as_ref().map(|path| path_is(path, strict)).transpose()?);
         }
         all.extend(address_in(client_cidrs)?);
         all.extend(any(client_ip_geo_locations.iter().filter_map(geo_ip::predicate).collect()));
@@ -138,7 +136,7 @@ fn action(name: &str, source: AuthorizationAction) -> matcher::OnMatch {
 }
 
 /// The path as Envoy has it in a header, where a query may follow.
-fn path_is(source: &PathMatch) -> Result<Predicate, Invalid> {
+fn path_is(source: &PathMatch, strict: bool) -> Result<Predicate, Invalid> {
     let PathMatch { r#type, value, invert } = source;
     let regex = |regex: String| {
         MatchPattern::SafeRegex(RegexMatcher {
@@ -146,12 +144,15 @@ fn path_is(source: &PathMatch) -> Result<Predicate, Invalid> {
             engine_type: Some(regex_matcher::EngineType::GoogleRe2(regex_matcher::GoogleRe2 {})),
         })
     };
+    // Over HTTP/2 a query may hold bytes that are no UTF-8, and a dot stands for none of these.
+    let rest = if strict { r"\C*" } else { ".*" };
+    let behind = format!(r"\?{rest}|#{rest}|;{rest}|$");
     let pattern = match r#type {
         None | Some(PathMatchType::PathPrefix) if value == "/" => MatchPattern::Prefix("/".to_owned()),
         None | Some(PathMatchType::PathPrefix) => {
-            regex(format!("^{}(/.*|{BEHIND_PATH}", quoted(value.strip_suffix('/').unwrap_or(value))))
+            regex(format!("^{}(/{rest}|{behind})", quoted(value.strip_suffix('/').unwrap_or(value))))
         }
-        Some(PathMatchType::Exact) => regex(format!("^{}({BEHIND_PATH}", quoted(value))),
+        Some(PathMatchType::Exact) => regex(format!("^{}({behind})", quoted(value))),
         Some(PathMatchType::RegularExpression) => {
             let fault = |fault| Invalid::new("security.authorization", format!("path {value:?}: {fault}"));
             regex(RegularExpression::new(value.as_str()).map_err(fault)?.as_str().to_owned())
