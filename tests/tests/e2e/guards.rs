@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::routing::{get as answer, post};
+use gateway_tests::certificates::{Authority, config_map, in_front_of};
 use gateway_tests::client::{Answer, Ask, get};
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
@@ -225,16 +226,8 @@ async fn provider() -> (u16, Arc<AtomicUsize>) {
     (port, refreshed)
 }
 
-/// The cookies of an answer, as a browser sends them back.
-fn cookies(answer: &Answer) -> String {
-    let set = answer.headers.iter().filter(|(name, _)| name == "set-cookie");
-    set.filter_map(|(_, cookie)| cookie.split(';').next()).collect::<Vec<_>>().join("; ")
-}
-
-#[tokio::test]
-async fn people_log_in_at_a_provider_that_is_asked_where_its_endpoints_are() {
-    let (provider, refreshed) = provider().await;
-    let secrets = "
+/// The secret of the client, and the key that signs cookies.
+const LOGIN_SECRETS: &str = "
 apiVersion: v1
 kind: Secret
 metadata: {name: client, namespace: shop}
@@ -245,8 +238,18 @@ kind: Secret
 metadata: {name: envoy-oidc-hmac, namespace: envoy-gateway-system}
 stringData: {hmac-secret: a key of thirty-two octets, here}
 ";
+
+/// The cookies of an answer, as a browser sends them back.
+fn cookies(answer: &Answer) -> String {
+    let set = answer.headers.iter().filter(|(name, _)| name == "set-cookie");
+    set.filter_map(|(_, cookie)| cookie.split(';').next()).collect::<Vec<_>>().join("; ")
+}
+
+#[tokio::test]
+async fn people_log_in_at_a_provider_that_is_asked_where_its_endpoints_are() {
+    let (provider, refreshed) = provider().await;
     let documents = [
-        secrets.to_owned(),
+        LOGIN_SECRETS.to_owned(),
         service("shop", "login", &[("127.0.0.1", provider)]),
         guarded(
             "page",
@@ -439,4 +442,120 @@ async fn a_path_is_denied_whatever_bytes_its_query_has() {
         let read = tokio::time::timeout(PATIENCE, stream.read_buf(&mut answer)).await;
         assert!(matches!(read, Ok(Ok(1..))), "not denied: {}", String::from_utf8_lossy(&answer));
     }
+}
+
+/// Tokens of this issuer are asked for.
+fn tokens_of(issuer: &str) -> String {
+    format!(
+        "  jwt: {{providers: [{{name: issuer, issuer: '{issuer}', localJWKS: {{type: Inline, inline: '{KEYS}'}}}}]}}"
+    )
+}
+
+/// A login at an issuer that needn't be asked for its endpoints.
+fn login_at(issuer: &str) -> String {
+    format!(
+        "  oidc:
+    clientID: shop
+    clientSecret: {{name: client}}
+    provider: {{issuer: '{issuer}', authorizationEndpoint: '{issuer}/auth', tokenEndpoint: '{issuer}/token'}}"
+    )
+}
+
+#[tokio::test]
+async fn listeners_of_one_port_have_their_own_issuers_of_one_name() {
+    let a = guarded("a", &tokens_of("https://other.example.com"));
+    let b = guarded("b", &tokens_of("https://issuer.example.com"));
+    let Some(serving) = Serving::with_gateway(&two_listeners(), &[&a, &b]).await else { return };
+    let (a, b) = ("a.example.com/", "b.example.com/");
+    statuses(&serving, &[(get(a), 401), (bearer(a, ANN), 401), (get(b), 401), (bearer(b, ANN), 200)]).await;
+}
+
+#[tokio::test]
+async fn a_login_is_merged_with_tokens_and_rules_of_a_gateway_and_of_a_set() {
+    let above = tokens_of("https://issuer.example.com")
+        + "
+  authorization: {rules: [{action: Allow, principal: {jwt: {provider: issuer, claims: [{name: team, values: [shop]}]}}}]}";
+    let own = login_at("https://[::1]:1") + "\n    passThroughAuthHeader: true\n  mergeType: StrategicMerge";
+    let Some(serving) = Serving::with_gateway(&two_listeners(), &[LOGIN_SECRETS]).await else { return };
+    let set = format!(
+        "apiVersion: gateway.networking.k8s.io/v1
+kind: ListenerSet
+metadata: {{name: more, namespace: shop}}
+spec:
+  parentRef: {{name: edge, namespace: infra}}
+  listeners: [{{name: web, protocol: HTTP, port: {}, hostname: set.example.com}}]",
+        serving.port
+    );
+    let documents = [
+        set,
+        on_listener("a", &above),
+        policy("SecurityPolicy", "more", &above).replace("HTTPRoute", "ListenerSet"),
+        guarded("a", &own),
+        guarded("set", &own).replace("name: edge, namespace: infra", "kind: ListenerSet, name: more"),
+    ];
+    serving.agent.write("guards.yaml", &documents.each_ref().map(String::as_str));
+    for url in ["a.example.com/", "set.example.com/"] {
+        let asks = [(get(url), 302), (bearer(url, "x"), 401), (bearer(url, BOB), 403), (bearer(url, ANN), 200)];
+        statuses(&serving, &asks).await;
+    }
+    assert_eq!(serving.rejections(), Vec::<String>::new());
+}
+
+#[tokio::test]
+async fn guards_send_people_elsewhere_beside_answers_that_are_replaced() {
+    let asked = |status: u16| {
+        format!("  extAuth: {{http: {{backendRefs: [{{name: stock, port: 80}}], path: /status/{status}}}}}")
+    };
+    let replaced = "  responseOverride:
+  - {match: {statusCodes: [{type: Value, value: 403}]}, response: {body: {type: Inline, inline: sorry}}}";
+    let documents = [
+        LOGIN_SECRETS.to_owned(),
+        on_listener("http", replaced).replace("SecurityPolicy", "BackendTrafficPolicy"),
+        guarded("away", &asked(302)),
+        guarded("shut", &asked(403)),
+        guarded("login", &login_at("https://[::1]:1")),
+    ];
+    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    serving.until(&get("shut.example.com/"), |answer| answer.status == 403 && answer.body == "sorry").await;
+    statuses(&serving, &[(get("away.example.com/"), 302), (get("login.example.com/"), 302)]).await;
+}
+
+#[tokio::test]
+async fn keys_behind_tls_count_where_their_authority_is_named() {
+    let (ours, theirs) = (Authority::new(), Authority::new());
+    let server = ours.certificate("login.example.com").server_config(None);
+    let (address, accepting) = in_front_of(provider().await.0, server).await;
+    let _accepting = tokio::spawn(accepting);
+    let documents = [("ours", &ours), ("theirs", &theirs)].map(|(name, authority)| {
+        let keys = format!("{{uri: 'https://login.example.com/keys', backendRefs: [{{name: {name}, port: 80}}]}}");
+        let trusted = format!(
+            "apiVersion: gateway.networking.k8s.io/v1
+kind: BackendTLSPolicy
+metadata: {{name: {name}, namespace: shop}}
+spec:
+  targetRefs: [{{group: '', kind: Service, name: {name}}}]
+  validation: {{hostname: login.example.com, caCertificateRefs: [{{group: '', kind: ConfigMap, name: {name}}}]}}"
+        );
+        let guard = guarded(name, &format!("  jwt: {{providers: [{{name: issuer, remoteJWKS: {keys}}}]}}"));
+        let login = service("shop", name, &[("127.0.0.1", address.port())]);
+        [trusted, guard, login, config_map("shop", name, authority)].join("\n---\n")
+    });
+    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    statuses(&serving, &[(bearer("ours.example.com/", ANN), 200), (bearer("theirs.example.com/", ANN), 401)]).await;
+    assert_eq!(serving.rejections(), Vec::<String>::new());
+}
+
+#[tokio::test]
+async fn the_backend_gets_our_credential_in_place_of_the_clients() {
+    let filter = "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: HTTPRouteFilter
+metadata: {name: ours, namespace: shop}
+spec: {credentialInjection: {overwrite: true, credential: {valueRef: {name: ours}}}}";
+    let rules = "  rules:
+  - filters: [{type: ExtensionRef, extensionRef: {group: gateway.envoyproxy.io, kind: HTTPRouteFilter, name: ours}}]
+    backendRefs: [{name: cart, port: 80}]";
+    let (ours, route) = (secret("ours", "credential: Bearer ours"), http_route("checkout", rules));
+    let Some(serving) = Serving::start(&[filter, &ours, &route]).await else { return };
+    let answer = serving.ask(&bearer("shop.example.com/", "theirs")).await;
+    assert_eq!(answer.seen_header("authorization").as_deref(), Some("Bearer ours"));
 }

@@ -107,3 +107,18 @@ async fn tls_that_ends_before_a_tcp_backend_offers_no_protocol() {
     assert_eq!(protocol, None, "a client would speak HTTP/2 to whatever is behind");
     assert_eq!(serving.rejections(), [] as [&str; 0]);
 }
+
+#[tokio::test]
+async fn a_request_on_a_connection_of_another_listener_is_sent_away() {
+    let (port, authority) = (free_port(), Authority::new());
+    let rest = format!("protocol: HTTPS, port: {port}, tls: {{certificateRefs: [{{name: web}}]}}, {ALL}");
+    let listeners = ["a", "b"].map(|name| format!("  - {{name: {name}, hostname: {name}.example.com, {rest}}}\n"));
+    let web = secret("infra", "web", &authority.certificate("*.example.com"));
+    let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
+    let Some(serving) = Serving::with_gateway(&gateway(&listeners.concat()), &[&web, &route]).await else { return };
+    let ask = get("b.example.com/");
+    for (name, status) in [("b.example.com", 200), ("a.example.com", 421)] {
+        let answer = wait::until(name, async || ask.over_tls_to(name, port, authority.client_config()).await).await;
+        assert_eq!(answer.status, status, "{name}");
+    }
+}

@@ -327,6 +327,16 @@ mod tests {
     }
 
     #[test]
+    fn requests_meet_filters_in_this_order() {
+        let kinds: Vec<&str> = ORDER.iter().map(|kind| kind.name.trim_start_matches("envoy.filters.http.")).collect();
+        let wanted = "custom_response health_check fault cors csrf header_mutation ext_authz api_key_auth basic_auth \
+                      oauth2 jwt_authn stateful_session buffer lua ext_proc wasm dynamic_modules geoip rbac \
+                      local_ratelimit ratelimit bandwidth_limit grpc_web grpc_stats credential_injector compressor \
+                      dynamic_forward_proxy router";
+        assert_eq!(kinds.join(" "), wanted);
+    }
+
+    #[test]
     fn the_order_names_every_kind_once_and_ends_with_the_router() {
         let mut known: Vec<&str> = ORDER.iter().map(|kind| kind.name).collect();
         assert_eq!(known.last(), Some(&"envoy.filters.http.router"));

@@ -1,0 +1,46 @@
+//! BackendTLSPolicy: each port of a Service has its own TLS, and its own protocol within.
+
+use gateway_tests::agent::served;
+use gateway_tests::manifests::{GATEWAY, http_route};
+
+const OBJECTS: &str = "
+apiVersion: v1
+kind: Service
+metadata: {name: cart, namespace: shop}
+spec:
+  clusterIP: 10.96.0.10
+  ports: [{name: a, port: 1, appProtocol: kubernetes.io/wss}, {name: b, port: 2}, {name: c, port: 3}]
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: cart, namespace: shop, labels: {kubernetes.io/service-name: cart}}
+addressType: IPv4
+ports: [{name: a, port: 1}, {name: b, port: 2}, {name: c, port: 3}]
+endpoints: [{addresses: [10.0.0.1]}]
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: BackendTLSPolicy
+metadata: {name: cart, namespace: shop}
+spec:
+  targetRefs:
+  - {group: '', kind: Service, name: cart, sectionName: a}
+  - {group: '', kind: Service, name: cart, sectionName: b}
+  validation: {hostname: cart.example.com, wellKnownCACertificates: System}
+";
+
+#[tokio::test]
+async fn two_ports_of_three_have_tls_and_that_of_websockets_has_http1_alone() {
+    let rules = "  rules:
+  - {matches: [{path: {value: /a}}], backendRefs: [{name: cart, port: 1}]}
+  - {matches: [{path: {value: /b}}], backendRefs: [{name: cart, port: 2}]}
+  - {matches: [{path: {value: /c}}], backendRefs: [{name: cart, port: 3}]}";
+    let proxy = served(&[GATEWAY, OBJECTS, &http_route("checkout", rules)]).await;
+    for (rule, speaks) in [(0, "explicitHttpConfig: {httpProtocolOptions: {}}"), (1, "autoConfig: {}")] {
+        let wanted = format!(
+            "transportSocketMatches: [{{transportSocket: {{typedConfig: {{sni: cart.example.com}}}}}}]
+typedExtensionProtocolOptions: {{envoy.extensions.upstreams.http.v3.HttpProtocolOptions: {{{speaks}}}}}"
+        );
+        proxy.expect_cluster(&format!("httproute/shop/checkout/rule/{rule}"), &wanted);
+    }
+    proxy.expect_cluster("httproute/shop/checkout/rule/2", "transportSocketMatches: null");
+}

@@ -1,0 +1,60 @@
+//! Each parent of a route has its own verdict, which follows what becomes of that parent and of no other.
+
+use gateway_tests::agent::Agent;
+use gateway_tests::manifests::{GATEWAY, http_route, service};
+
+const RULES: &str = "  rules: [{backendRefs: [{name: cart, port: 80}]}]";
+
+#[tokio::test]
+async fn two_that_differ_in_their_port_alone_are_two() {
+    let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
+    for (kind, protocol, names) in [
+        ("HTTPRoute", "HTTP", ""),
+        ("GRPCRoute", "HTTP", ""),
+        ("TLSRoute", "TLS, tls: {mode: Passthrough}", "  hostnames: [a.example.com]\n"),
+        ("TCPRoute", "TCP", ""),
+        ("UDPRoute", "UDP", ""),
+    ] {
+        let route = http_route("checkout", &format!("{names}{RULES}"))
+            .replace("HTTPRoute", kind)
+            .replace("infra}", "infra, port: 8080}, {name: edge, namespace: infra, port: 9}");
+        let agent = Agent::start(&[&GATEWAY.replace("HTTP", protocol), &cart, &route]).await;
+        let verdicts = "parents:
+- {parentRef: {port: 8080}, conditions: [{type: Accepted, status: 'True'}, {}]}
+- {parentRef: {port: 9}, conditions: [{type: Accepted, status: 'False', reason: NoMatchingParent}, {}]}";
+        agent.expect_status(kind, "shop/checkout", verdicts).await;
+    }
+}
+
+#[tokio::test]
+async fn verdict_and_count_follow_the_hostname_of_the_listener() {
+    let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
+    let route = http_route("checkout", &format!("  hostnames: [a.example.com]\n{RULES}"));
+    let agent = Agent::start(&[GATEWAY, &cart, &route]).await;
+    for (name, reason, count) in [("b", "NoMatchingListenerHostname", 0), ("a", "Accepted", 1)] {
+        let gateway = GATEWAY.replace("port: 8080", &format!("port: 8080, hostname: {name}.example.com"));
+        agent.write("objects.yaml", &[&gateway, &cart, &route]);
+        let verdict = format!("parents: [{{conditions: [{{reason: {reason}}}, {{}}]}}]");
+        agent.expect_status("HTTPRoute", "shop/checkout", &verdict).await;
+        agent.expect_status("Gateway", "infra/edge", &format!("listeners: [{{attachedRoutes: {count}}}]")).await;
+    }
+}
+
+#[tokio::test]
+async fn a_class_with_bad_parameters_stops_no_other() {
+    let bad = "apiVersion: gateway.networking.k8s.io/v1
+kind: GatewayClass
+metadata: {name: bad}
+spec:
+  controllerName: gateway.envoyproxy.io/gatewayclass-controller
+  parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: gone, namespace: infra}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: another, namespace: infra}
+spec: {gatewayClassName: bad, listeners: [{name: http, protocol: HTTP, port: 9000}]}";
+    let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
+    let agent = Agent::start(&[bad, GATEWAY, &cart, &http_route("checkout", RULES)]).await;
+    assert_eq!(agent.status("Gateway", "infra/another")["conditions"][0]["reason"], "InvalidParameters");
+    assert_eq!(agent.proxy("infra/edge").await.endpoints("httproute/shop/checkout/rule/0"), ["10.0.0.1:8080"]);
+}

@@ -1,0 +1,46 @@
+//! EnvoyPatchPolicy: a patch that finds no place says why, holds up no other, and counts once its place is there.
+
+use gateway_shared::xds::table::ResourceType::Cluster;
+use gateway_tests::agent::Agent;
+use gateway_tests::manifests::{GATEWAY, http_route, service};
+
+/// A policy with one operation on the cluster of `route`.
+fn patch(name: &str, route: &str, operation: &str) -> String {
+    format!(
+        "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyPatchPolicy
+metadata: {{name: {name}, namespace: infra}}
+spec:
+  type: JSONPatch
+  targetRef: {{group: gateway.networking.k8s.io, kind: Gateway, name: edge}}
+  jsonPatches:
+  - type: type.googleapis.com/envoy.config.cluster.v3.Cluster
+    name: httproute/shop/{route}/rule/0
+    operation: {{{operation}}}"
+    )
+}
+
+#[tokio::test]
+async fn to_a_missing_path_by_both_kinds_of_path_and_before_its_resource() {
+    let rules = "  rules: [{backendRefs: [{name: cart, port: 80}]}]";
+    let agent = Agent::start(&[
+        GATEWAY,
+        &service("shop", "cart", &[("10.0.0.1", 8080)]),
+        &http_route("now", rules),
+        &patch("missing", "now", "op: replace, path: /outlier_detection/interval, value: 1s"),
+        &patch("both", "now", "op: add, jsonPath: '$.circuit_breakers.thresholds[*]', path: /max_requests, value: 7"),
+        &patch("early", "later", "op: add, path: /alt_stat_name, value: patched"),
+    ])
+    .await;
+    let told = |reason: &str| format!("ancestors: [{{conditions: [{{}}, {{type: Programmed, reason: {reason}}}]}}]");
+    for (name, reason) in [("missing", "Invalid"), ("both", "Programmed"), ("early", "ResourceNotFound")] {
+        agent.expect_status("EnvoyPatchPolicy", &format!("infra/{name}"), &told(reason)).await;
+    }
+    let proxy = agent.proxy("infra/edge").await;
+    proxy.expect_cluster("httproute/shop/now/rule/0", "circuitBreakers: {thresholds: [{maxRequests: 7}]}");
+    agent.write("later.yaml", &[&http_route("later", rules)]);
+    agent.expect_status("EnvoyPatchPolicy", "infra/early", &told("Programmed")).await;
+    let later = "httproute/shop/later/rule/0";
+    let after = agent.client("infra/edge").until(later, |received| received.get(Cluster, later).is_some()).await;
+    assert_eq!(after.get(Cluster, later).unwrap()["altStatName"], "patched");
+}

@@ -1,0 +1,94 @@
+//! What policies refer to in other namespaces: a grant is required, honoured and revoked, and without it nothing is given away.
+
+use gateway_tests::agent::Agent;
+use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::wait;
+
+/// Each kind of reference.
+const ASKS: &[(&str, &str)] = &[
+    ("SecurityPolicy", "basicAuth: {users: SECRET}"),
+    ("SecurityPolicy", "apiKeyAuth: {credentialRefs: [SECRET], extractFrom: [{headers: [x-key]}]}"),
+    ("SecurityPolicy", "oidc: {clientID: a, clientSecret: SECRET, provider: {ISSUER}}"),
+    ("SecurityPolicy", "oidc: {clientIDRef: SECRET, clientSecret: {name: client}, provider: {ISSUER}}"),
+    ("SecurityPolicy", "oidc: {clientID: a, clientSecret: {name: client}, provider: {ISSUER, backendRefs: SERVICE}}"),
+    ("SecurityPolicy", "jwt: {providers: [{name: a, remoteJWKS: {uri: 'http://it/keys', backendRefs: SERVICE}}]}"),
+    ("SecurityPolicy", "extAuth: {http: {backendRefs: SERVICE}}"),
+    ("SecurityPolicy", "extAuth: {grpc: {backendRefs: SERVICE}}"),
+    (
+        "SecurityPolicy",
+        "extAuth: {grpc: {backendRefs: [{group: gateway.envoyproxy.io, kind: Backend, name: it, namespace: other}]}}",
+    ),
+    ("EnvoyExtensionPolicy", "extProc: [{backendRefs: SERVICE}]"),
+    ("EnvoyExtensionPolicy", "wasm: [{code: {type: Image, image: {url: '127.0.0.1:1/a:v1', pullSecretRef: SECRET}}}]"),
+    (
+        "EnvoyExtensionPolicy",
+        "wasm: [{code: {type: HTTP, http: {url: 'https://127.0.0.1:1/a', tls: {caCertificateRef: SECRET}}}}]",
+    ),
+];
+
+const ISSUER: &str =
+    "issuer: 'https://a.example', authorizationEndpoint: 'https://a.example/a', tokenEndpoint: 'https://a.example/t'";
+
+const OWN: &str = "
+{apiVersion: v1, kind: Secret, metadata: {name: client, namespace: shop}, stringData: {client-secret: a}}
+---
+{apiVersion: v1, kind: Secret, metadata: {name: envoy-oidc-hmac, namespace: envoy-gateway-system}, stringData: {hmac-secret: a}}";
+
+const TARGETS: &str = "
+apiVersion: v1
+kind: Secret
+metadata: {name: it, namespace: other}
+stringData: {.htpasswd: 'ann:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=', client-id: a, client-secret: b}
+---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: Backend
+metadata: {name: it, namespace: other}
+spec: {endpoints: [{ip: {address: 10.0.0.3, port: 80}}]}";
+
+const GRANT: &str = "
+apiVersion: gateway.networking.k8s.io/v1
+kind: ReferenceGrant
+metadata: {name: all, namespace: other}
+spec:
+  from:
+  - {group: gateway.envoyproxy.io, kind: SecurityPolicy, namespace: shop}
+  - {group: gateway.envoyproxy.io, kind: EnvoyExtensionPolicy, namespace: shop}
+  to: [{group: '', kind: Secret}, {group: '', kind: Service}, {group: gateway.envoyproxy.io, kind: Backend}]";
+
+/// The route `pNUMBER` with its policy.
+fn with_policy(number: usize, kind: &str, asks: &str) -> String {
+    let asks = asks
+        .replace("SECRET", "{name: it, namespace: other}")
+        .replace("SERVICE", "[{name: it, namespace: other, port: 80}]")
+        .replace("ISSUER", ISSUER);
+    let route = http_route(&format!("p{number}"), "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
+    format!(
+        "{route}---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: {kind}
+metadata: {{name: p{number}, namespace: shop}}
+spec:
+  targetRefs: [{{group: gateway.networking.k8s.io, kind: HTTPRoute, name: p{number}}}]
+  {asks}
+---"
+    )
+}
+
+#[tokio::test]
+async fn missing_present_and_removed() {
+    let policies: String = ASKS.iter().enumerate().map(|(number, it)| with_policy(number, it.0, it.1)).collect();
+    let agent = Agent::start(&[GATEWAY, &service("shop", "cart", &[("10.0.0.1", 8080)]), &(policies + OWN)]).await;
+    let told = || -> Vec<String> {
+        ASKS.iter().enumerate().map(|(number, it)| agent.status(it.0, &format!("shop/p{number}")).to_string()).collect()
+    };
+    let without_targets = told();
+    assert!(without_targets.iter().all(|it| it.contains("ReferenceGrant")), "{without_targets:#?}");
+    let target = service("other", "it", &[("10.0.0.2", 8080)]);
+    agent.write("other.yaml", &[TARGETS, &target, GRANT]);
+    // The Secret has nothing for modules, which shows that it is read, and nothing is fetched.
+    let is_read = |it: &String| !it.contains("False") || (it.contains("spec.wasm") && it.contains("other/it has no"));
+    wait::until("the grant to count", async || if told().iter().all(is_read) { Ok(()) } else { Err(told()) }).await;
+    agent.write("other.yaml", &[TARGETS, &target]);
+    wait::until("the same words as before", async || if told() == without_targets { Ok(()) } else { Err(told()) })
+        .await;
+}
