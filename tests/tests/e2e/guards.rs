@@ -559,3 +559,19 @@ spec: {credentialInjection: {overwrite: true, credential: {valueRef: {name: ours
     let answer = serving.ask(&bearer("shop.example.com/", "theirs")).await;
     assert_eq!(answer.seen_header("authorization").as_deref(), Some("Bearer ours"));
 }
+
+#[tokio::test]
+async fn a_login_at_one_provider_is_none_at_another() {
+    let (provider, _) = provider().await;
+    let own = login_at(&format!("http://127.0.0.1:{provider}")) + "\n    cookieDomain: other.example.com";
+    let (own, other) = (guarded("own", &own), guarded("other", &login_at("http://127.0.0.1:1")));
+    let Some(serving) = Serving::start(&[LOGIN_SECRETS, &own, &other]).await else { return };
+    let sent_there = serving.ask(&get("own.example.com/")).await;
+    let location = sent_there.header("location").unwrap();
+    let state = location.split(['?', '&']).find_map(|part| part.strip_prefix("state=")).unwrap();
+    let back = get(&format!("own.example.com/oauth2/callback?code=c&state={state}"));
+    let session = cookies(&serving.ask(&back.header("cookie", &cookies(&sent_there))).await);
+    let stranger = get("other.example.com/").header("cookie", &session).of(serving.port).await.unwrap();
+    assert!(matches!(stranger.status, 302 | 401), "{stranger:?}");
+    statuses(&serving, &[(get("own.example.com/").header("cookie", &session), 200)]).await;
+}

@@ -1,5 +1,7 @@
 //! Clients known by a login at an OpenID Connect provider.
 
+use ring::hmac;
+
 use super::{Reading, check_header, external_service, invalid, name};
 use crate::api::security_policy::SecurityPolicySpec;
 use crate::api::security_policy::jwt::Jwt;
@@ -76,12 +78,19 @@ pub(super) fn oidc(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Oidc, D
     if !scopes.iter().any(|scope| scope == "openid") {
         scopes.push("openid".to_owned());
     }
+    let mut hmac_secret = reading.own(OIDC_HMAC_SECRET, HMAC_KEY)?;
+    if reading.view.config().strict {
+        // Envoy signs a session with its domain, and not with who vouched for it: with one key a login anywhere would count everywhere.
+        let login = format!("{} {} {client_id}", owner.id.key.namespace, provider.token_endpoint);
+        let key = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &hmac_secret), login.as_bytes());
+        hmac_secret = key.as_ref().to_vec();
+    }
     Ok(Oidc {
         name: name(owner),
         provider,
         client_id,
         client_secret: PrivateBytes::from(client_secret),
-        hmac_secret: PrivateBytes::from(reading.own(OIDC_HMAC_SECRET, HMAC_KEY)?),
+        hmac_secret: PrivateBytes::from(hmac_secret),
         scopes,
         resources: resources.clone(),
         redirect_url: redirect_url.to_owned(),
@@ -175,7 +184,7 @@ fn redirect_path(url: &str) -> Result<&str, String> {
     if matches!(scheme, "http" | "https" | "%REQ(x-forwarded-proto)%") { Ok(path) } else { Err(wrong()) }
 }
 
-/// What keeps the cookies of several policies apart (FNV-1a, as Envoy Gateway has it: people stay logged in).
+/// What keeps the cookies of several policies apart (FNV-1a, as Envoy Gateway has it).
 fn cookie_suffix(uid: &str) -> String {
     let hash = uid.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
     format!("{hash:x}")
