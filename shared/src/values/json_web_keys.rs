@@ -1,5 +1,7 @@
 //! Keys that tokens are signed with, as JSON Web Key Sets (RFC 7517). Envoy refuses a listener whose provider has no key it can use.
 
+use std::ops::RangeInclusive;
+
 use base64::Engine as _;
 use base64::alphabet::URL_SAFE;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
@@ -30,10 +32,22 @@ pub fn check(set: &Value) -> Result<(), String> {
     Err(format!("the set has no key that Envoy can use: {fault}"))
 }
 
+/// Checks that the JSON of a set names no field twice, which most readers put up with and Envoy's doesn't.
+///
+/// # Errors
+/// Which it is.
+pub fn check_text(set: &str) -> Result<(), String> {
+    // Unlike that of JSON, the tree of YAML refuses them.
+    serde_json::from_str::<serde_yaml::Value>(set)
+        .map(drop)
+        .map_err(|wrong| format!("Envoy can't read the set: {wrong}"))
+}
+
 fn check_key(key: &Value) -> Result<(), String> {
     let (kind, signs) = (text(key, "kty")?, key.get("alg").and_then(Value::as_str));
-    let signs_with = |families: &[&str]| match signs {
-        Some(signs) if !families.iter().any(|family| signs.starts_with(family)) => {
+    // Of some Envoy looks at the first two letters alone.
+    let signs_with = |known: &[&str]| match signs {
+        Some(signs) if !known.iter().any(|known| signs == *known || signs.get(..2) == Some(known)) => {
             Err(format!("alg {signs} isn't for keys of kty {kind}"))
         }
         _ => Ok(()),
@@ -60,7 +74,7 @@ fn check_key(key: &Value) -> Result<(), String> {
             is_point(algorithm, length, &point).then_some(()).ok_or_else(|| format!("x and y are no point on {curve}"))
         }
         "oct" => {
-            signs_with(&["HS"])?;
+            signs_with(&["HS256", "HS384", "HS512"])?;
             number(key, "k").map(drop)
         }
         "OKP" => {
@@ -84,13 +98,13 @@ fn number(key: &Value, field: &str) -> Result<Vec<u8>, String> {
     bytes.ok_or_else(|| format!("{field} can't be read: it is to be base64url"))
 }
 
-/// Whether BoringSSL would take the numbers: an odd modulus of 512 bits or more, and an odd exponent from 3 to 33 bits long.
+/// Whether BoringSSL would take the numbers: an odd modulus of 512 to 16,384 bits, and an odd exponent from 3 to 33 bits long.
 fn check_rsa(modulus: &[u8], exponent: &[u8]) -> Option<()> {
-    const SMALLEST: usize = 64;
+    const BYTES: RangeInclusive<usize> = 64..=2048;
     let zeros = modulus.iter().take_while(|digit| **digit == 0).count();
     let value = exponent.iter().try_fold(0_u64, |value, digit| Some(value.checked_mul(256)? + u64::from(*digit)))?;
     let is_odd = |last: Option<&u8>| last.is_some_and(|last| last % 2 == 1);
-    let fits = modulus.len() - zeros >= SMALLEST && is_odd(modulus.last());
+    let fits = BYTES.contains(&(modulus.len() - zeros)) && is_odd(modulus.last());
     (fits && is_odd(exponent.last()) && (3..1 << 33).contains(&value)).then_some(())
 }
 
@@ -154,5 +168,16 @@ mod tests {
             assert!(said.contains(words), "{said}");
         }
         assert!(check(&json!({"keys": []})).is_err());
+    }
+
+    #[test]
+    fn what_other_readers_put_up_with_is_refused() {
+        let of = |key: Value| check(&serde_json::json!({"keys": [key]})).is_ok();
+        let shared = |alg| of(serde_json::json!({"kty": "oct", "alg": alg, "k": "YQ"}));
+        assert_eq!(["HS256", "HS56"].map(shared), [true, false]);
+        let rsa = |bytes: usize| of(serde_json::json!({"kty": "RSA", "n": TEXT.encode(vec![255; bytes]), "e": "AQAB"}));
+        assert_eq!([2048, 2049].map(rsa), [true, false]);
+        assert_eq!(check_text(r#"{"keys": [{"k": 1}, {"k": 2}]}"#), Ok(()));
+        assert!(check_text(r#"{"keys": [{"k": 1, "k": 2}]}"#).is_err());
     }
 }

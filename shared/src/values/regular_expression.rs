@@ -81,6 +81,16 @@ pub fn quoted(text: &str) -> String {
     out
 }
 
+/// What takes `path` with whatever query follows it; as a prefix with further elements, too: /a is a prefix of /a/b and not of /ab.
+/// Over HTTP/2 a query may hold bytes that are no UTF-8, and a dot stands for none of these: one that is `strict` takes them.
+#[must_use]
+pub fn of_path(path: &str, is_prefix: bool, strict: bool) -> String {
+    let rest = if strict { r"\C*" } else { ".*" };
+    let (path, below) =
+        if is_prefix { (path.strip_suffix('/').unwrap_or(path), format!("/{rest}|")) } else { (path, String::new()) };
+    format!(r"^{}({below}\?{rest}|#{rest}|;{rest}|$)", quoted(path))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

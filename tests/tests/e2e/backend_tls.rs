@@ -83,3 +83,18 @@ async fn a_backend_is_shown_the_certificate_of_the_gateway() {
     assert_eq!((answer.status, answer.backend().as_str()), (200, "vault"));
     assert_eq!(serving.rejections(), Vec::<String>::new());
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn alternative_names_count_in_place_of_the_host_name() {
+    let authority = Authority::new();
+    let backend = Backend::start_tls("vault", &authority.certificate("vault.internal"), None).await;
+    let [service, route] = vault(&backend);
+    let Some(serving) = Serving::start(&[&service, &config_map("shop", "ours", &authority)]).await else { return };
+    for (hostname, alternative, status) in [("vault", "other", 503), ("other", "vault", 200)] {
+        assert_eq!(backend.served(), 0);
+        let names =
+            format!("{hostname}.internal, subjectAltNames: [{{type: Hostname, hostname: {alternative}.internal}}]");
+        serving.agent.write("policy.yaml", &[&policy(&names, "ours"), &route]);
+        serving.until(&get("shop.example.com/"), |answer| answer.status == status).await;
+    }
+}

@@ -8,8 +8,10 @@ use axum::Router;
 use axum::routing::{get as answer, post};
 use gateway_tests::certificates::{Authority, config_map, in_front_of};
 use gateway_tests::client::{Answer, Ask, get};
+use gateway_tests::envoy::{self, Envoy};
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::wait;
 use gateway_tests::wait::PATIENCE;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -574,4 +576,39 @@ async fn a_login_at_one_provider_is_none_at_another() {
     let stranger = get("other.example.com/").header("cookie", &session).of(serving.port).await.unwrap();
     assert!(matches!(stranger.status, 302 | 401), "{stranger:?}");
     statuses(&serving, &[(get("own.example.com/").header("cookie", &session), 200)]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn fifty_proxies_in_a_row_get_the_cluster_of_keys_before_the_listener_that_names_it() {
+    let Some(program) = envoy::binary() else { return };
+    let keys = "{uri: 'http://login.shop/keys', backendRefs: [{name: login, port: 80}]}";
+    let guard = guarded("token", &format!("  jwt: {{providers: [{{name: issuer, remoteJWKS: {keys}}}]}}"));
+    let login = service("shop", "login", &[("127.0.0.1", provider().await.0)]);
+    let Some(mut serving) = Serving::start(&[&guard, &login]).await else { return };
+    let ask = bearer("token.example.com/", ANN);
+    for _ in 0..50 {
+        serving.ask(&ask).await;
+        assert!(!serving.envoy.log().contains("rejected"), "{}", serving.envoy.log());
+        drop(serving.envoy);
+        wait::until("the proxy to be gone", async || ask.of(serving.port).await.map_or(Ok(()), Err)).await;
+        serving.envoy = Envoy::start(&program, "infra/edge", serving.agent.xds());
+    }
+}
+
+#[tokio::test]
+async fn a_dynamic_resolver_never_leads_into_the_proxy_itself() {
+    let anywhere = "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: Backend
+metadata: {name: anywhere, namespace: shop}
+spec: {type: DynamicResolver}";
+    let rules = "  rules:
+  - {matches: [{path: {value: /cart}}], backendRefs: [{name: cart, port: 80}]}
+  - backendRefs: [{group: gateway.envoyproxy.io, kind: Backend, name: anywhere}]";
+    let Some(serving) = Serving::start(&[anywhere, &http_route("out", rules)]).await else { return };
+    serving.ask(&get("shop.example.com/cart")).await;
+    for host in ["localhost", "LOCALHOST", "127.0.0.1", "127.0.0.2", "0.0.0.0", "[::ffff:127.0.0.1]"] {
+        let answer = get(&format!("{host}:{}/", serving.stock.port)).of(serving.port).await.unwrap();
+        assert!(matches!(answer.status, 403 | 503), "{host}: {answer:?}");
+    }
+    assert_eq!((serving.stock.served(), serving.rejections()), (0, Vec::new()));
 }

@@ -115,7 +115,7 @@ async fn a_request_on_a_connection_of_another_listener_is_sent_away() {
     let listeners = ["a", "b"].map(|name| format!("  - {{name: {name}, hostname: {name}.example.com, {rest}}}\n"));
     let web = secret("infra", "web", &authority.certificate("*.example.com"));
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let Some(serving) = Serving::with_gateway(&gateway(&listeners.concat()), &[&web, &route]).await else { return };
+    let Some(_serving) = Serving::with_gateway(&gateway(&listeners.concat()), &[&web, &route]).await else { return };
     let ask = get("b.example.com/");
     for (name, status) in [("b.example.com", 200), ("a.example.com", 421)] {
         let answer = wait::until(name, async || ask.over_tls_to(name, port, authority.client_config()).await).await;

@@ -44,3 +44,25 @@ typedExtensionProtocolOptions: {{envoy.extensions.upstreams.http.v3.HttpProtocol
     }
     proxy.expect_cluster("httproute/shop/checkout/rule/2", "transportSocketMatches: null");
 }
+
+#[tokio::test]
+async fn http2_is_offered_neither_for_websockets_nor_with_an_empty_list() {
+    let parameters = "  infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: it}}";
+    let gateway = GATEWAY.replace("  listeners:", &format!("{parameters}\n  listeners:"));
+    for (list, port, offered) in [("[h2, http/1.1]", 1, "[http/1.1]"), ("[]", 2, "null")] {
+        let parameters = format!(
+            "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyProxy
+metadata: {{name: it, namespace: infra}}
+spec: {{backendTLS: {{alpnProtocols: {list}}}}}"
+        );
+        let route = http_route("checkout", &format!("  rules: [{{backendRefs: [{{name: cart, port: {port}}}]}}]"));
+        let wanted = format!(
+            "transportSocketMatches: [{{transportSocket: {{typedConfig: {{commonTlsContext: {{alpnProtocols: {offered}}}}}}}}}]
+typedExtensionProtocolOptions: {{envoy.extensions.upstreams.http.v3.HttpProtocolOptions: {{autoConfig: null}}}}"
+        );
+        served(&[&gateway, &parameters, OBJECTS, &route])
+            .await
+            .expect_cluster("httproute/shop/checkout/rule/0", &wanted);
+    }
+}

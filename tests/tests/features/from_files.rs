@@ -11,6 +11,8 @@ use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 use serde_json::Value;
 
+use crate::oidc_issuer::{SECRETS, login};
+
 /// What the plugin says to these words about these manifests, on both of its streams.
 fn told(words: &[&str], manifests: &str) -> (Exit, String) {
     let words = ["kubectl-gateway"].iter().chain(words).chain(&["-f", "-"]).map(OsString::from).collect();
@@ -155,4 +157,20 @@ fn a_table_of_requests_is_a_test_suite() {
         document.as_array().unwrap().iter().map(|it| it["differences"].as_array().unwrap().len()).collect();
     assert_eq!(wrong, [0, 1], "{text}");
     assert_eq!(document[0]["trace"]["kind"], "Trace");
+}
+
+#[test]
+fn what_an_agent_would_fetch_is_taken_from_a_file_or_named_as_lacking() {
+    let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
+    let manifests = file(&[GATEWAY, SECRETS, &cart, &login("page", "issuer: 'https://login.example'")]);
+    let (_, text) = told(&["translate", "--to=xds"], &manifests);
+    assert!(
+        text.contains("https://login.example") && text.contains("--externals") && !text.contains("oauth2"),
+        "{text}"
+    );
+    let answers = tempfile::NamedTempFile::new().unwrap();
+    let endpoints = "authorizationEndpoint: 'https://login.example/in', tokenEndpoint: 'https://login.example/token'";
+    std::fs::write(&answers, format!("oidc: {{'https://login.example': {{{endpoints}}}}}")).unwrap();
+    let (exit, text) = told(&["translate", "--to=xds", "--externals", answers.path().to_str().unwrap()], &manifests);
+    assert!(exit == Exit::Fine && text.contains("https://login.example/in") && !text.contains("--externals"), "{text}");
 }

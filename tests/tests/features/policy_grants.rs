@@ -1,6 +1,7 @@
 //! What policies refer to in other namespaces: a grant is required, honoured and revoked, and without it nothing is given away.
 
 use gateway_tests::agent::Agent;
+use gateway_tests::certificates::{Authority, config_map, secret};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::wait;
 
@@ -91,4 +92,26 @@ async fn missing_present_and_removed() {
     agent.write("other.yaml", &[TARGETS, &target]);
     wait::until("the same words as before", async || if told() == without_targets { Ok(()) } else { Err(told()) })
         .await;
+}
+
+#[tokio::test]
+async fn the_authority_of_clients_needs_one_too() {
+    let authority = Authority::new();
+    let gateway = GATEWAY.replace("protocol: HTTP,", "protocol: HTTPS, tls: {certificateRefs: [{name: own}]},");
+    let policy = "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: ClientTrafficPolicy
+metadata: {name: it, namespace: infra}
+spec:
+  targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]
+  tls: {clientValidation: {caCertificateRefs: [{kind: ConfigMap, name: it, namespace: other}]}}";
+    let agent = Agent::start(&[&gateway, policy, &secret("infra", "own", &authority.certificate("a.example"))]).await;
+    let told = || agent.status("ClientTrafficPolicy", "infra/it").to_string();
+    let without_target = told();
+    assert!(without_target.contains("ReferenceGrant"), "{without_target}");
+    let grant = GRANT.replace("SecurityPolicy, namespace: shop", "ClientTrafficPolicy, namespace: infra");
+    let target = config_map("other", "it", &authority);
+    agent.write("other.yaml", &[&target, &grant.replace("kind: Secret", "kind: ConfigMap")]);
+    wait::until("the grant to count", async || if told().contains("False") { Err(told()) } else { Ok(()) }).await;
+    agent.write("other.yaml", &[&target]);
+    wait::until("the same words as before", async || if told() == without_target { Ok(()) } else { Err(told()) }).await;
 }

@@ -1,10 +1,11 @@
 //! HTTPS listeners: certificates from Secrets, the right one chosen by the name the client asks for.
 
 use gateway_shared::xds::table::ResourceType;
-use gateway_tests::agent::served;
+use gateway_tests::agent::{Agent, served};
 use gateway_tests::certificates::{Authority, Pair, secret};
 use gateway_tests::contains::assert_contains;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::wait;
 
 fn gateway(listeners: &str) -> String {
     GATEWAY.replace("  - {name: http, protocol: HTTP, port: 8080, allowedRoutes: {namespaces: {from: All}}}", listeners)
@@ -100,4 +101,24 @@ async fn a_key_that_does_not_fit_costs_only_its_own_listener() {
     .await;
     assert_eq!(proxy.names(ResourceType::Secret), ["infra/shop"]);
     proxy.expect_listener("infra/edge/shop", "filterChains: [{filterChainMatch: {serverNames: [shop.example.com]}}]");
+}
+
+#[tokio::test]
+async fn a_secret_that_comes_later_counts_at_once() {
+    let listeners = "\n  - {name: shop, protocol: HTTPS, port: 8443, tls: {certificateRefs: [{name: shop}]}}";
+    let agent = Agent::start(&[&gateway(listeners)]).await;
+    let is_refused = || agent.status("Gateway", "infra/edge").to_string().contains("InvalidCertificateRef");
+    assert!(is_refused());
+    agent.write("later.yaml", &[&secret("infra", "shop", &Authority::new().certificate("shop.example.com"))]);
+    let is_served = || {
+        agent
+            .snapshots()
+            .get("infra/edge")
+            .is_some_and(|it| it.table.of(ResourceType::Secret).get("infra/shop").is_some())
+    };
+    wait::until(
+        "status and snapshot to follow",
+        async || if is_refused() || !is_served() { Err("refused") } else { Ok(()) },
+    )
+    .await;
 }

@@ -4,13 +4,13 @@ use crate::api::gateway_api::http_route::PathMatchType;
 use crate::api::security_policy::authorization::PathMatch;
 use crate::ir::route::string_match::StringMatch;
 use crate::values::RegularExpression;
-use crate::values::regular_expression::quoted;
+use crate::values::regular_expression::of_path;
 
 /// The comparison.
 ///
 /// # Errors
 /// In words, where it is no expression that Envoy takes.
-pub(super) fn path_match(written: &PathMatch) -> Result<StringMatch, String> {
+pub(super) fn path_match(written: &PathMatch, strict: bool) -> Result<StringMatch, String> {
     let PathMatch { r#type, value, invert } = written;
     let made = StringMatch { invert: *invert, ..StringMatch::default() };
     Ok(match r#type {
@@ -20,9 +20,7 @@ pub(super) fn path_match(written: &PathMatch) -> Result<StringMatch, String> {
         }
         Some(PathMatchType::PathPrefix) | None if value == "/" => StringMatch { prefix: Some(value.clone()), ..made },
         Some(PathMatchType::PathPrefix) | None => {
-            // By its elements: /a is a prefix of /a/b and not of /ab.
-            let prefix = quoted(value.strip_suffix('/').unwrap_or(value));
-            let expression = format!(r"^{prefix}(/.*|\?.*|#.*|;.*|$)");
+            let expression = of_path(value, true, strict);
             StringMatch { safe_regex: Some(RegularExpression::new(expression)?), ..made }
         }
         Some(PathMatchType::Other(name)) => return Err(format!("{name:?} is no way to compare paths")),

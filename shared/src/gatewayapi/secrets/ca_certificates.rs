@@ -85,7 +85,7 @@ pub(in crate::gatewayapi) fn read(
 
 /// Whether Envoy can load them: one that it can't read makes it refuse all, and the backend or listener with them.
 fn check(bundle: &str) -> Result<(), String> {
-    let blocks = pem_blocks::blocks(bundle.as_bytes());
+    let blocks = pem_blocks::all_blocks(bundle.as_bytes())?;
     if blocks.is_empty() {
         return Err("it holds no certificate in PEM form".to_owned());
     }

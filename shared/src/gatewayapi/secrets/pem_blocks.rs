@@ -25,6 +25,19 @@ pub(super) fn blocks(text: &[u8]) -> Vec<Pem> {
     found
 }
 
+/// The blocks of a text that Envoy is given as it is.
+///
+/// # Errors
+/// Why Envoy would refuse it: it passes over no block, and finds none that is indented.
+pub(super) fn all_blocks(text: &[u8]) -> Result<Vec<Pem>, String> {
+    let found = blocks(text);
+    match String::from_utf8_lossy(text).lines().filter(|line| line.starts_with(BEGIN)).count() {
+        0 if !found.is_empty() => Err(format!("no line begins with {BEGIN}…: remove what stands before that")),
+        begun if begun > found.len() => Err("one of its PEM blocks is cut off or damaged".to_owned()),
+        _ => Ok(found),
+    }
+}
+
 /// The blocks written down again: one form for the same content.
 pub(super) fn encode(blocks: &[Pem]) -> String {
     let config = EncodeConfig::new().set_line_ending(LineEnding::LF);
@@ -46,5 +59,14 @@ mod tests {
             encode(&blocks),
             "-----BEGIN A-----\nAQID\n-----END A-----\n-----BEGIN D-----\nBAUG\n-----END D-----\n"
         );
+    }
+
+    #[test]
+    fn envoy_passes_over_no_block() {
+        let one = encode(&[Pem::new("CERTIFICATE", [1, 2, 3])]);
+        let of = |text: String| all_blocks(text.as_bytes()).ok().map(|blocks| blocks.len());
+        assert_eq!(of(format!("# ours\n{one}\n{one}")), Some(2));
+        assert_eq!(of(format!("{one}-----BEGIN CERTIFICATE-----\nAQ")), None);
+        assert_eq!(of(format!("  {one}")), None);
     }
 }

@@ -4,11 +4,12 @@ use k8s_openapi::ByteString;
 use pem::Pem;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer as _;
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::certificates::CERTIFICATE;
 use super::private_key::{self, REDACTED};
 use super::{pem_blocks, sds};
-use crate::api::kubernetes::metadata::ObjectMeta;
+use crate::api::kubernetes::metadata::{Object as _, ObjectMeta};
 use crate::api::kubernetes::secret::Secret;
 
 /// Blocks that whoever connects is shown anyway.
@@ -35,18 +36,17 @@ pub fn redacted(secret: &Secret) -> Secret {
     }
 }
 
-/// The values there were, each with a word that stands for it.
+/// The values there were, each with a number that stands for it.
 #[derive(Default)]
 struct Words<'s>(Vec<&'s [u8]>);
 
 impl<'s> Words<'s> {
-    fn of(&mut self, value: &'s [u8]) -> String {
+    fn of(&mut self, value: &'s [u8]) -> usize {
         let known = self.0.iter().position(|known| *known == value);
-        let number = known.unwrap_or_else(|| {
+        known.unwrap_or_else(|| {
             self.0.push(value);
             self.0.len() - 1
-        });
-        format!("redacted-{}", number + 1)
+        })
     }
 }
 
@@ -68,7 +68,9 @@ fn value<'s>(secret: &'s Secret, key: &str, words: &mut Words<'s>) -> Vec<u8> {
     if key.ends_with("htpasswd") {
         return users(&String::from_utf8_lossy(value)).into_bytes();
     }
-    words.of(value).into_bytes()
+    // API keys of two Secrets mustn't become equal, and some values have to be base64.
+    let place = xxh3_64(secret.key().to_string().as_bytes());
+    format!("redacted{place:016x}{:08}", words.of(value)).into_bytes()
 }
 
 /// The public half of `key` as the certificate beside it has it; `None` where it is the key of another one.
@@ -81,13 +83,16 @@ fn public_half(secret: &Secret, key: &Pem) -> Option<Vec<u8>> {
 
 /// As many users as there are, none of whom is known. What was no line of a password file is none afterwards.
 fn users(file: &str) -> String {
-    let line = |(number, line): (usize, &str)| match line.trim().split_once(':') {
-        Some((_, password)) if password.starts_with("{SHA}") => format!("user-{number}:{NO_PASSWORD}\n"),
-        Some(_) => format!("user-{number}:redacted\n"),
-        None if line.trim().is_empty() => "\n".to_owned(),
+    let mut names = Words::default();
+    let lines = file.lines().map(str::trim).map(|line| match line.split_once(':') {
+        _ if line.is_empty() || line.starts_with('#') => "\n".to_owned(),
+        Some((name, password)) => {
+            let password = if password.starts_with("{SHA}") { NO_PASSWORD } else { "redacted" };
+            format!("user-{}:{password}\n", names.of(name.as_bytes()))
+        }
         None => "redacted\n".to_owned(),
-    };
-    file.lines().enumerate().map(line).collect()
+    });
+    lines.collect()
 }
 
 #[cfg(test)]
@@ -121,7 +126,7 @@ mod tests {
         secret.metadata.annotations = [("last-applied".to_owned(), "one".to_owned())].into_iter().collect();
         let covered = redacted(&secret);
         let of = |key: &str| String::from_utf8(covered.data[key].0.clone()).unwrap();
-        assert_eq!([of("a"), of("b"), of("c")], ["redacted-1", "redacted-2", "redacted-1"]);
+        assert!(of("a") == of("c") && of("a") != of("b") && of("a").starts_with("redacted"), "{}", of("a"));
         assert_eq!(of(".htpasswd"), format!("user-0:{NO_PASSWORD}\nuser-1:redacted\n\nredacted\n"));
         assert!(covered.metadata.annotations.is_empty());
     }

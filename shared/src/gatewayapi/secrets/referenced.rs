@@ -146,7 +146,7 @@ pub(in crate::gatewayapi) fn encode(certificates: &[Pem]) -> String {
 /// # Errors
 /// Why it can't be used now.
 pub(in crate::gatewayapi) fn check_revoked(view: &View<'_>, list: &[u8]) -> Result<(), String> {
-    let blocks = pem_blocks::blocks(list);
+    let blocks = pem_blocks::all_blocks(list)?;
     let block = blocks.first().ok_or("it holds no list of revoked certificates in PEM form")?;
     let (_, list) = CertificateRevocationList::from_der(block.contents())
         .map_err(|error| format!("the list of revoked certificates can't be read: {error}"))?;

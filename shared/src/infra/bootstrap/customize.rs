@@ -11,6 +11,9 @@ use crate::json_operations;
 /// The reason of every fault found here.
 const INVALID: &str = "Invalid";
 
+/// So many brackets may open in what is merged: reading YAML takes time by the square of those that are open.
+const BRACKETS: usize = 2000;
+
 /// The text of the bootstrap after what `said` changes about `document`.
 ///
 /// # Errors
@@ -31,6 +34,11 @@ fn changed(mut document: Value, said: &ProxyBootstrap) -> Result<String, Vec<Dia
             .ok_or_else(|| fault("there is nothing to replace the bootstrap with; write a value".to_owned())),
         BootstrapType::Merge => {
             let Some(over) = value else { return Ok(to_yaml(&document)) };
+            if over.matches(['[', '{']).count() > BRACKETS {
+                return Err(fault(format!(
+                    "it has more than {BRACKETS} brackets; indent its lists and objects instead"
+                )));
+            }
             let over = serde_yaml::from_str(over).map_err(|error| fault(format!("it is no YAML: {error}")))?;
             let merged = merge::merged(&document, &over).map_err(|error| fault(format!("no bootstrap: {error}")))?;
             Ok(to_yaml(&merged))
@@ -86,6 +94,8 @@ no_such_field: 1
         assert!(fault.is_err_and(|fault| fault.starts_with("bootstrap.jsonPatches[0].jsonPath: ")));
         let fault = after(json!({ "type": "Merge", "value": "admin: 1" }));
         assert!(fault.is_err_and(|fault| fault.starts_with("bootstrap.value: no bootstrap: ")));
+        let fault = after(json!({ "type": "Merge", "value": "[".repeat(1 << 20) }));
+        assert!(fault.is_err_and(|fault| fault.contains("brackets")));
         assert!(after(json!({})).is_err_and(|fault| fault.starts_with("bootstrap.value: there is nothing")));
     }
 }

@@ -7,13 +7,15 @@ use crate::ir::destination::DestinationSetting;
 use crate::ir::traffic::connection::Dns;
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::cluster::cluster::{ClusterDiscoveryType, CustomClusterType, DnsLookupFamily};
+use crate::xds::message::pb::cncf::core::v3::CidrRange;
 use crate::xds::message::pb::extensions::clusters::common::dns::v3::DnsLookupFamily as CommonDnsLookupFamily;
 use crate::xds::message::pb::extensions::clusters::dns::v3::DnsCluster;
 use crate::xds::message::pb::extensions::clusters::dynamic_forward_proxy::v3::{
     ClusterConfig, cluster_config::ClusterImplementationSpecifier,
 };
 use crate::xds::message::pb::extensions::common::dynamic_forward_proxy::v3::DnsCacheConfig;
-use crate::xds::message::values::duration;
+use crate::xds::message::pb::matcher::AddressMatcher;
+use crate::xds::message::values::{duration, uint32};
 
 const DEFAULT_REFRESH: Duration = Duration::from_secs(30);
 
@@ -70,12 +72,16 @@ pub(super) fn dns_cluster(family: DnsLookupFamily, dns: Option<&Dns>) -> Cluster
 }
 
 /// Discovery of a cluster whose endpoint is the host of each request.
-pub(in crate::xds) fn dynamic_resolver(ip_family: Option<IpFamily>, dns: Option<&Dns>) -> ClusterDiscoveryType {
+pub(in crate::xds) fn dynamic_resolver(
+    ip_family: Option<IpFamily>,
+    dns: Option<&Dns>,
+    strict: bool,
+) -> ClusterDiscoveryType {
     custom(
         "envoy.clusters.dynamic_forward_proxy",
         pack(&ClusterConfig {
             cluster_implementation_specifier: Some(ClusterImplementationSpecifier::DnsCacheConfig(cache(
-                ip_family, dns,
+                ip_family, dns, strict,
             ))),
             ..ClusterConfig::default()
         }),
@@ -86,15 +92,25 @@ fn custom(name: &str, config: crate::xds::message::pb::wkt::Any) -> ClusterDisco
     ClusterDiscoveryType::ClusterType(CustomClusterType { name: name.to_owned(), typed_config: Some(config) })
 }
 
-/// The cache of resolved hosts. Its name holds all that sets caches apart, so that equal ones are shared.
-pub(in crate::xds) fn cache(ip_family: Option<IpFamily>, dns: Option<&Dns>) -> DnsCacheConfig {
+/// Addresses at which a host reaches itself, also as IPv6 writes those of IPv4.
+const LOOPBACK: [(&str, u32); 5] =
+    [("127.0.0.0", 8), ("0.0.0.0", 8), ("::", 127), ("::ffff:127.0.0.0", 104), ("::ffff:0.0.0.0", 104)];
+
+/// The cache of resolved hosts. Its name holds all that sets caches apart, so that equal ones are shared. One that is `strict` resolves
+/// nothing to the proxy itself, where its admin interface is: no list of names has all that lead there.
+pub(in crate::xds) fn cache(ip_family: Option<IpFamily>, dns: Option<&Dns>, strict: bool) -> DnsCacheConfig {
     let family = lookup_family(ip_family, dns);
     let refresh =
         dns.and_then(|dns| dns.dns_refresh_rate).filter(|rate| *rate > Duration::ZERO).unwrap_or(DEFAULT_REFRESH);
     let suffix = dns.map(|dns| dns.name.as_str()).filter(|name| !name.is_empty()).unwrap_or("default");
+    let guarded = if strict { "-no-loopback" } else { "" };
+    let range =
+        |(address, bits): (&str, u32)| CidrRange { address_prefix: address.to_owned(), prefix_len: Some(uint32(bits)) };
     DnsCacheConfig {
+        resolved_address_filter: strict
+            .then(|| AddressMatcher { ranges: LOOPBACK.map(range).into(), invert_match: false }),
         name: format!(
-            "envoy-gateway-dfp-cache-{}-{}ms-{suffix}",
+            "envoy-gateway-dfp-cache-{}-{}ms-{suffix}{guarded}",
             family.as_str_name().to_lowercase(),
             refresh.as_millis()
         ),

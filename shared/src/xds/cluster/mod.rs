@@ -14,6 +14,8 @@ pub(super) mod protocol_options;
 pub(super) mod proxy_protocol;
 pub(super) mod source;
 
+use std::borrow::Cow;
+
 use super::http_filters::admission_control;
 use super::message::config_source::ads_with_default_wait;
 use super::message::encode::pack;
@@ -116,7 +118,7 @@ fn build(source: &ClusterSource<'_>) -> Result<(Cluster, Option<super::message::
         .map(|options| (protocol_options::KEY.to_owned(), options));
     let family = dns::lookup_family(source.ip_family, traffic.dns);
     let (discovery, eds_cluster_config) = match source.endpoint_type {
-        EndpointType::DynamicResolver => (dns::dynamic_resolver(source.ip_family, traffic.dns), None),
+        EndpointType::DynamicResolver => (dns::dynamic_resolver(source.ip_family, traffic.dns, source.strict), None),
         EndpointType::Dns => (dns::dns_cluster(family, traffic.dns), None),
         EndpointType::Static => (
             ClusterDiscoveryType::Type(cluster::DiscoveryType::Eds.into()),
@@ -193,10 +195,14 @@ fn needs(source: &ClusterSource<'_>) -> Needs {
         .iter()
         .filter_map(|setting| setting.tls.as_ref())
         .any(|tls| tls.sni.is_some() || tls.auto_sni_from_endpoint_hostname);
+    let http2 = settings.iter().any(DestinationSetting::speaks_http2);
+    // Where Envoy negotiates, it takes an empty list for none and offers both versions.
+    let mut lists = settings.iter().filter_map(|setting| setting.tls.as_ref()?.tls.alpn_protocols.as_ref());
+    let without_alpn = source.strict && negotiation && !http2 && lists.any(Vec::is_empty);
     Needs {
         negotiation,
-        http2: settings.iter().any(DestinationSetting::speaks_http2),
-        http1_only: settings.iter().any(|setting| setting.force_http1_upstream),
+        http2,
+        http1_only: without_alpn || settings.iter().any(|setting| setting.force_http1_upstream),
         auto_sni: negotiation && !names_server,
     }
 }
@@ -213,7 +219,12 @@ fn transport_sockets(source: &ClusterSource<'_>, needs: Needs) -> (Option<Transp
     let mut matches = Vec::new();
     for (index, setting) in source.settings.iter().enumerate() {
         let Some(tls) = setting.tls.as_deref() else { continue };
-        let plain = upstream_socket(tls, needs.auto_sni, source.endpoint_type);
+        let mut tls = Cow::Borrowed(tls);
+        if source.strict && needs.http1_only && !source.use_client_protocol {
+            // A backend that took the offer would be spoken to in another version than it agreed to.
+            tls.to_mut().tls.alpn_protocols.iter_mut().for_each(|offered| offered.retain(|name| name != "h2"));
+        }
+        let plain = upstream_socket(&tls, needs.auto_sni, source.endpoint_type);
         let socket = match proxy_protocol {
             Some(proxy) => with_proxy_header(proxy, Some(plain), needs.negotiation),
             None => plain,

@@ -189,7 +189,7 @@ fn add_chain(
     filters.extend(connection_limit(&stat_prefix, source.connection.as_ref()));
     if by_server_name {
         filters.push(deny_loopback(&stat_prefix));
-        filters.push(resolve_server_name(route));
+        filters.push(resolve_server_name(route, context.strict));
     }
     if let Some(authorization) = &route.authorization {
         let matcher = Some(rules_of_connections(authorization)?);
@@ -236,11 +236,11 @@ fn hash_policy_of(balancer: Option<&LoadBalancer>) -> Vec<HashPolicy> {
 }
 
 /// Resolves the server name. It shares the cache of the route's cluster, whose IP family TCP routes leave open.
-fn resolve_server_name(route: &TcpRoute) -> Filter {
+fn resolve_server_name(route: &TcpRoute, strict: bool) -> Filter {
     network_filter(
         "envoy.filters.network.sni_dynamic_forward_proxy",
         &FilterConfig {
-            dns_cache_config: Some(cache(None, route.dns.as_ref())),
+            dns_cache_config: Some(cache(None, route.dns.as_ref(), strict)),
             port_specifier: Some(filter_config::PortSpecifier::PortValue(PASSTHROUGH_PORT)),
             ..FilterConfig::default()
         },

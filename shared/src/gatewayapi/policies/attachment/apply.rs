@@ -76,7 +76,7 @@ fn unmerged(policy: &Written, above: Option<&Written>, wrong: &str) -> Applied {
 }
 
 /// The spec of a policy over that of the one above it, in the way that it asks for.
-fn merge(above: &Value, own: &Value) -> Result<Value, String> {
+pub(crate) fn merge(above: &Value, own: &Value) -> Result<Value, String> {
     let mut merged = above.clone();
     let strategic = own.get("mergeType").and_then(Value::as_str) == Some("StrategicMerge");
     match (&mut merged, own) {

@@ -1,7 +1,7 @@
 //! From the policies on an object and above it to what counts there, the same way for every kind.
 
 pub mod applied;
-pub(super) mod apply;
+pub(crate) mod apply;
 pub mod attached;
 pub mod decision;
 pub(super) mod deprecated;

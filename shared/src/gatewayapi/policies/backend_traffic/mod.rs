@@ -140,7 +140,8 @@ fn rate_limit(
     let read = |spec: &Value, owner: &Written| {
         // What can't be read is told of the whole spec.
         let spec = spec.get("rateLimit").map(|spec| Spec::<RateLimitSpec>::read(spec).value);
-        spec.map(|spec| rate_limit::rate_limit(&spec, &owner.id.key, || missing_service(view))).transpose()
+        spec.map(|spec| rate_limit::rate_limit(&spec, &owner.id.key, view.config().strict, || missing_service(view)))
+            .transpose()
     };
     let both = read(source.spec, source.policy)?;
     let Some(above) = source.above else { return Ok(both) };

@@ -1,5 +1,7 @@
 //! Services that filters ask: what is spoken to them.
 
+use std::net::Ipv6Addr;
+
 use http::Uri;
 
 use crate::api::backend::cluster_settings::EnvoyBackendRef;
@@ -11,9 +13,9 @@ pub(in crate::gatewayapi::policies) fn protocol(url: &str) -> Result<AppProtocol
     // A port that is none is no part of the authority's port.
     let is_server = |uri: &Uri| {
         let authority = uri.authority();
-        authority.is_some_and(|it| !it.host().is_empty() && (it.port().is_some() || it.as_str().ends_with(it.host())))
+        authority.is_some_and(|it| is_host(it.host()) && (it.port().is_some() || it.as_str().ends_with(it.host())))
     };
-    let uri: Option<Uri> = url.parse().ok().filter(is_server);
+    let uri: Option<Uri> = url.parse().ok().filter(|uri| url.is_ascii() && is_server(uri));
     match uri.as_ref().and_then(Uri::scheme_str) {
         Some("https") => Ok(AppProtocol::Https),
         Some("http") => Ok(AppProtocol::Http),
@@ -21,8 +23,30 @@ pub(in crate::gatewayapi::policies) fn protocol(url: &str) -> Result<AppProtocol
     }
 }
 
+/// Whether Envoy takes it for the host of a URL: it is stricter than RFC 3986.
+fn is_host(host: &str) -> bool {
+    match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        Some(address) => address.parse::<Ipv6Addr>().is_ok(),
+        None => {
+            (1..=254).contains(&host.len()) && host.chars().all(|it| it.is_ascii_alphanumeric() || "-._".contains(it))
+        }
+    }
+}
+
 /// The form with one reference, as the form with several has it.
 pub(super) fn only(reference: &BackendObjectReference) -> EnvoyBackendRef {
     let BackendObjectReference { group, kind, name, namespace, port } = reference.clone();
     EnvoyBackendRef { group, kind, name, namespace, port, ..EnvoyBackendRef::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_has_a_name_or_an_address() {
+        let passes = |host| protocol(&format!("https://{host}/auth")).is_ok();
+        assert_eq!(["id.example.com", "10.0.0.1:8443", "[::1]"].map(passes), [true; 3]);
+        assert_eq!(["*.example.com", "$(HOST)", "[a]", "a:b"].map(passes), [false; 4]);
+    }
 }

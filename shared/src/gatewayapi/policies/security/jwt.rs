@@ -133,8 +133,8 @@ fn local_keys(reading: &Reading<'_, '_, '_>, spec: &LocalJwks) -> Result<String,
         }
     };
     let meant = || set_of(&keys).filter(|_| field == "inline");
-    let checked = check_keys(&keys).and_then(|keys| match reading.view.config().strict {
-        true => json_web_keys::check(&keys),
+    let checked = check_keys(&keys).and_then(|set| match reading.view.config().strict {
+        true => json_web_keys::check(&set).and_then(|()| json_web_keys::check_text(&keys)),
         false => Ok(()),
     });
     checked.map_err(|wrong| invalid(wrong).meaning(meant()).within(field))?;

@@ -27,8 +27,8 @@ mod tests {
     #[test]
     fn each_attempt_has_the_backends_time() {
         let rule = HttpRouteRule {
-            retry: Some(HttpRouteRetry { codes: vec![500, 503], attempts: Some(4), backoff: None }),
-            timeouts: Some(HttpRouteTimeouts { request: None, backend_request: Some(Duration::from_secs(1)) }),
+            retry: Some(HttpRouteRetry { codes: vec![500, 503], attempts: Some(4), backoff: None }.into()),
+            timeouts: Some(HttpRouteTimeouts { request: None, backend_request: Some(Duration::from_secs(1)) }.into()),
             ..HttpRouteRule::default()
         };
         let retry = retry(&rule).unwrap();
@@ -39,7 +39,7 @@ mod tests {
 
     #[test]
     fn an_empty_retry_is_still_one() {
-        let rule = HttpRouteRule { retry: Some(HttpRouteRetry::default()), ..HttpRouteRule::default() };
+        let rule = HttpRouteRule { retry: Some(HttpRouteRetry::default().into()), ..HttpRouteRule::default() };
         assert_eq!(retry(&rule), Some(Retry::default()));
         assert_eq!(retry(&HttpRouteRule::default()), None);
     }

@@ -221,4 +221,35 @@ endpoints: [{addresses: [10.0.0.1]}]
         );
         assert_eq!(cluster.setting.as_ref().unwrap().weight, None);
     }
+
+    const WISHES: &[&str] = &[
+        "retry: {}",
+        "retry: {}, mergeType: JSONMerge",
+        "timeout: {tcp: {connectTimeout: 1s}}, mergeType: JSONMerge",
+        "routingType: Service, mergeType: JSONMerge",
+        "useClientProtocol: true, mergeType: JSONMerge",
+        "loadBalancer: {type: Random}",
+    ];
+
+    proptest::proptest! {
+        /// Whoever makes a shared cluster first, it is what each of its users would have made alone.
+        #[test]
+        fn the_same_name_means_the_same_settings(
+            users in proptest::collection::vec((0..4, proptest::option::of(proptest::sample::select(WISHES))), 2..5),
+            above in proptest::sample::select(&["retry: {}", "circuitBreaker: {maxConnections: 7}"][..]),
+        ) {
+            let above = policy("kind: Gateway, name: edge", above);
+            let users = users.iter().enumerate().map(|(index, (weight, wish))| {
+                let own = wish.map(|wish| policy(&format!("kind: HTTPRoute, name: r{index}"), wish)).unwrap_or_default();
+                route(&format!("r{index}"), &format!("{{name: cart, port: 80, weight: {weight}}}"))
+                    + &own.replace("name: p,", &format!("name: p{index},"))
+            });
+            let shared = |users: String| translated(&[above.clone(), users]).xds["shop/edge"].backend_clusters.clone();
+            let together = shared(users.clone().collect());
+            for cluster in users.flat_map(shared) {
+                let named_so: Vec<_> = together.iter().filter(|it| it.name == cluster.name).collect();
+                proptest::prop_assert_eq!(named_so, [&cluster]);
+            }
+        }
+    }
 }

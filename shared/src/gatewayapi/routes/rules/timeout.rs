@@ -19,7 +19,7 @@ mod tests {
     fn the_backends_time_counts_unless_there_are_attempts() {
         let (request, backend) = (Some(Duration::from_secs(10)), Some(Duration::from_secs(2)));
         let mut rule = HttpRouteRule {
-            timeouts: Some(HttpRouteTimeouts { request, backend_request: backend }),
+            timeouts: Some(HttpRouteTimeouts { request, backend_request: backend }.into()),
             ..HttpRouteRule::default()
         };
         assert_eq!(timeout(&rule), backend);

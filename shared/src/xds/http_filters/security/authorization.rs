@@ -9,7 +9,7 @@ use crate::ir::route::http::HttpRoute;
 use crate::ir::security::authorization::{Authorization, AuthorizationRule, Principal};
 use crate::ir::traffic::rate_limit::CidrMatch;
 use crate::values::RegularExpression;
-use crate::values::regular_expression::quoted;
+use crate::values::regular_expression::of_path;
 use crate::xds::http_filters::security::{geo_ip, jwt};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::cel::{HttpAttributesCelMatchInput, cel_matcher};
@@ -144,15 +144,10 @@ fn path_is(source: &PathMatch, strict: bool) -> Result<Predicate, Invalid> {
             engine_type: Some(regex_matcher::EngineType::GoogleRe2(regex_matcher::GoogleRe2 {})),
         })
     };
-    // Over HTTP/2 a query may hold bytes that are no UTF-8, and a dot stands for none of these.
-    let rest = if strict { r"\C*" } else { ".*" };
-    let behind = format!(r"\?{rest}|#{rest}|;{rest}|$");
     let pattern = match r#type {
         None | Some(PathMatchType::PathPrefix) if value == "/" => MatchPattern::Prefix("/".to_owned()),
-        None | Some(PathMatchType::PathPrefix) => {
-            regex(format!("^{}(/{rest}|{behind})", quoted(value.strip_suffix('/').unwrap_or(value))))
-        }
-        Some(PathMatchType::Exact) => regex(format!("^{}({behind})", quoted(value))),
+        None | Some(PathMatchType::PathPrefix) => regex(of_path(value, true, strict)),
+        Some(PathMatchType::Exact) => regex(of_path(value, false, strict)),
         Some(PathMatchType::RegularExpression) => {
             let fault = |fault| Invalid::new("security.authorization", format!("path {value:?}: {fault}"));
             regex(RegularExpression::new(value.as_str()).map_err(fault)?.as_str().to_owned())
