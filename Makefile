@@ -54,8 +54,8 @@ envoy-accepts: ## Serve what golden cases become to the real Envoy, and mutants 
 	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" \
 	cargo run --quiet --locked --bin envoy_accepts -- $(CORPUS)/translate $(ACCEPTS)
 
-fuzz: ## Broken manifests for everything that reads them; none may panic ([FUZZ="--minutes 60 --seed 2"])
-	cargo run --quiet --locked --bin fuzz -- $(CORPUS)/translate $(FUZZ)
+fuzz: ## Broken manifests, or input for one parser; nothing may panic ([FUZZ="--minutes 60 --seed 2 --parser cel --envoy"])
+	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" cargo run --quiet --locked --bin fuzz -- $(CORPUS)/translate $(FUZZ)
 
 test-cluster: ## The tests in a real cluster, made on this machine or the one of KUBECONFIG ([ONLY="NAME …"])
 	hack/test-cluster.sh $(ONLY)
@@ -68,8 +68,8 @@ lint: ## Format and lints, warnings denied
 	cargo clippy --workspace --all-targets --locked -- -D warnings
 
 bench: ## What a translation costs at 1,000, 5,000 and 20,000 routes and with many policies, and how fast a warm agent answers
-	cargo build --quiet --locked --release --bin bench --bin kubectl-gateway
-	$(TARGET)/release/bench
+	cargo build --quiet --locked --release --bin bench --bin kubectl-gateway --bin agent_under_test
+	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TARGET)/release/bench
 
 score: $(PYTHON) ## How many golden cases agree (they lie beside the project), and whether that is enough
 	cargo build --locked --workspace --bins

@@ -40,6 +40,9 @@ use crate::reach;
 /// The most bytes of one answer: thousands of rows are a few MiB.
 pub(crate) const ANSWER_LIMIT: usize = 256 << 20;
 
+/// How long people wait for a whole answer before they would rather see a part of it.
+const IMPATIENCE: Duration = Duration::from_millis(300);
+
 /// An agent that can be asked.
 #[derive(Debug)]
 pub struct Live<'a> {
@@ -169,6 +172,33 @@ impl<'a> Live<'a> {
         document(&answer.into_inner().list)
     }
 
+    /// The same. Where proxies keep the answer waiting, `meanwhile` is given what is known without them.
+    ///
+    /// # Errors
+    /// As with [`Live::status`].
+    pub fn status_and(
+        &self,
+        request: StatusRequest,
+        meanwhile: impl FnOnce(StatusList),
+    ) -> Result<StatusList, Failure> {
+        if self.recorded.is_some() {
+            return self.status(request);
+        }
+        let answer = self.ask(|mut client| async move {
+            let (mut other, at_once) = (client.clone(), StatusRequest { at_once: true, ..request.clone() });
+            let early = async {
+                tokio::time::sleep(IMPATIENCE).await;
+                if let Some(list) = other.status(at_once).await.ok().and_then(|it| document(&it.into_inner().list).ok())
+                {
+                    meanwhile(list);
+                }
+                std::future::pending().await
+            };
+            tokio::select! { whole = client.status(request) => whole, never = early => never }
+        })?;
+        document(&answer.into_inner().list)
+    }
+
     /// Asks it what hangs on what.
     ///
     /// # Errors
@@ -222,7 +252,7 @@ impl<'a> Live<'a> {
     /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
     pub fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure> {
         if let Some(recorded) = &self.recorded {
-            return Ok(recorded.preview(objects));
+            return recorded.preview(objects);
         }
         let manifests = objects.iter().filter_map(|object| serde_json::to_vec(&object.manifest().ok()?).ok());
         let request = PreviewRequest { objects: manifests.collect() };
@@ -230,15 +260,14 @@ impl<'a> Live<'a> {
         document(&answer.into_inner().preview)
     }
 
-    /// Asks it for the proxies of `gateway` (`namespace/name`), or for all.
+    /// Asks it for the proxies of the Gateways of `request`.
     ///
     /// # Errors
     /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
-    pub fn proxies(&self, gateway: &str) -> Result<ProxyList, Failure> {
+    pub fn proxies(&self, request: ProxiesRequest) -> Result<ProxyList, Failure> {
         if let Some(recorded) = &self.recorded {
-            return recorded.proxies(gateway);
+            return recorded.proxies(&request);
         }
-        let request = ProxiesRequest { gateway: gateway.to_owned() };
         let answer = self.ask(|mut client| async move { client.proxies(request).await })?;
         document(&answer.into_inner().list)
     }
@@ -355,6 +384,11 @@ fn way(asked: &Agent, cluster_is_configured: bool) -> Way {
 fn local(home: Option<&Path>) -> Vec<String> {
     let socket = home.map(|home| home.join(HOST_STATE).join(HOST_API_SOCKET).display().to_string());
     socket.into_iter().chain([format!("127.0.0.1:{API_PORT}")]).collect()
+}
+
+/// Whether an agent of our user has its socket on this host.
+pub(crate) fn runs_here() -> bool {
+    local(std::env::home_dir().as_deref()).iter().any(|address| Path::new(address).exists())
 }
 
 /// What tonic calls an address: a path is one of a socket.

@@ -1,4 +1,4 @@
-//! The names that `egctl` has for what we do, for scripts that have them: `x status`, `x translate`, `x collect`, `x validate`.
+//! The names that `egctl` has for what we do, for scripts that have them: `config envoy-proxy`, `x status`, `x translate`, `x collect`, `x validate`.
 
 use std::ffi::OsString;
 
@@ -56,6 +56,13 @@ const COMMANDS: &[(&str, &str, &[Flag])] = &[
     ("uninstall", "uninstall", &[]),
 ];
 
+/// `egctl config envoy-proxy`. Its namespace is that of the pods, ours that of their Gateways.
+const CONFIG: (&str, &str, &[Flag]) = (
+    "config",
+    "config",
+    &[flag("labels", Some('l'), true, Some("--selector")), flag("namespace", Some('n'), true, None)],
+);
+
 /// What stands for several types in `egctl x status`.
 const TYPES: [(&str, &str); 3] = [
     ("all", ""),
@@ -72,7 +79,12 @@ pub fn translated(words: Vec<OsString>) -> Translated {
     let text = |index: usize| words.get(index).and_then(|word| word.to_str());
     let is_experimental = matches!(text(1), Some("x" | "experimental"));
     let known = COMMANDS.iter().find(|(theirs, ..)| is_experimental && text(2) == Some(theirs));
-    let Some((theirs, ours, flags)) = known else { return Translated { words, notes: Vec::new() } };
+    let is_config = matches!((text(1), text(2)), (Some("config" | "c"), Some("envoy-proxy" | "proxy")));
+    let has_format =
+        (0..words.len()).filter_map(text).any(|word| word.starts_with("-o") || word.starts_with("--output"));
+    let Some((theirs, ours, flags)) = known.or(is_config.then_some(&CONFIG)) else {
+        return Translated { words, notes: Vec::new() };
+    };
     let mut words = words.into_iter();
     let mut translated = Translated { words: words.by_ref().take(1).collect(), notes: Vec::new() };
     translated.words.push((*ours).into());
@@ -98,6 +110,7 @@ pub fn translated(words: Vec<OsString>) -> Translated {
             None => translated.words.extend(argument(theirs, text)),
         }
     }
+    translated.words.extend((is_config && !has_format).then(|| "--output=json".into()));
     translated
 }
 
@@ -144,6 +157,8 @@ mod tests {
             ("x translate --to=ir --file=f --add-missing-resources", "translate --to=ir --filename f", 1),
             ("experimental collect", "bundle", 0),
             ("x collect -o out --envoy-system-namespace gw --sds", "bundle -o out --control-plane-namespace gw", 1),
+            ("config envoy-proxy all pod -n pods", "config all pod --output=json", 1),
+            ("c proxy route -l a=b -o yaml", "config route --selector a=b -o yaml", 0),
             ("x validate -f f", "analyze --filename f", 0),
         ] {
             assert_eq!(ours(theirs), (wanted.to_owned(), notes), "{theirs}");

@@ -56,12 +56,7 @@ impl Live<'_> {
     ///
     /// # Errors
     /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
-    pub fn bootstraps(
-        &self,
-        gateway: String,
-        proxy: String,
-    ) -> Result<(BTreeMap<String, Value>, Vec<Silent>), Failure> {
-        let request = BootstrapRequest { gateway, proxy };
+    pub fn bootstraps(&self, request: BootstrapRequest) -> Result<(BTreeMap<String, Value>, Vec<Silent>), Failure> {
         let answer = self.inspect(|mut client| async move { client.bootstrap(request).await })?;
         let BootstrapResponse { bootstraps, unknown } = answer.into_inner();
         let read = bootstraps.into_iter().map(|(proxy, bootstrap)| Ok((proxy, document(&bootstrap)?)));
@@ -73,11 +68,10 @@ impl Live<'_> {
     ///
     /// # Errors
     /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
-    pub fn representation(&self, gateway: String) -> Result<Value, Failure> {
+    pub fn representation(&self, request: RepresentationRequest) -> Result<Value, Failure> {
         if let Some(recorded) = self.recorded() {
-            return recorded.representation(&gateway);
+            return recorded.representation(&request);
         }
-        let request = RepresentationRequest { gateway };
         let answer = self.inspect(|mut client| async move { client.representation(request).await })?;
         document(&answer.into_inner().representation)
     }

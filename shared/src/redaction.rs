@@ -1,5 +1,8 @@
 //! What may leave a cluster: objects and texts without keys, tokens and passwords.
 
+use std::sync::LazyLock;
+
+use regex::Regex;
 use serde_json::Value;
 
 use crate::api::any_object::AnyObject;
@@ -10,8 +13,31 @@ use crate::resources::decode;
 /// What stands for something secret.
 pub const REDACTED: &str = "redacted";
 
+/// The annotation in which kubectl keeps a whole manifest once more.
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
 /// Words in names of headers, variables and fields whose values are nobody's business.
 const SECRET: [&str; 8] = ["authorization", "cookie", "token", "secret", "password", "passwd", "api-key", "apikey"];
+
+/// Fields whose values are that, wherever they stand.
+const TELLING: [&str; 4] = ["password", "token", "apiKey", "api_key"];
+
+/// Fields that hold the value beside a name, or what it is compared with.
+const VALUES: [&str; 6] = ["value", "values", "exact", "prefix", "suffix", "safeRegex"];
+
+/// Fields of the IR and of Envoy's messages that are filled from Secrets.
+const FROM_SECRETS: [&str; 10] = [
+    "clientSecret",
+    "contextExtensions",
+    "credential",
+    "credentials",
+    "genericSecret",
+    "hmacSecret",
+    "password",
+    "privateKey",
+    "sessionTicketKeys",
+    "users",
+];
 
 /// Members of a JSON web key that are private, and the one of a shared key.
 const PRIVATE_JWK: [&str; 7] = ["d", "p", "q", "dp", "dq", "qi", "k"];
@@ -29,22 +55,48 @@ pub fn object(kind: ObjectKind, manifest: &mut Value) {
     if let Some(metadata) = manifest.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.remove("managedFields");
         if let Some(annotations) = metadata.get_mut("annotations").and_then(Value::as_object_mut) {
-            annotations.remove("kubectl.kubernetes.io/last-applied-configuration");
+            annotations.remove(LAST_APPLIED);
         }
     }
     cover(manifest);
 }
 
+/// Takes what came from Secrets out of an IR or a resource of Envoy's, as JSON.
+pub fn translated(document: &mut Value) {
+    match document {
+        Value::Object(fields) => {
+            fields.shift_remove(LAST_APPLIED);
+            for (name, value) in fields {
+                // As Envoy says it, and as an IR may have it.
+                if FROM_SECRETS.contains(&name.as_str()) { blank(value, "[redacted]") } else { translated(value) }
+            }
+        }
+        Value::Array(items) => items.iter_mut().for_each(translated),
+        Value::String(text) => *text = self::text(text),
+        _ => {}
+    }
+}
+
+/// Puts `word` in the place of every text.
+fn blank(value: &mut Value, word: &str) {
+    match value {
+        Value::Object(fields) => fields.values_mut().for_each(|field| blank(field, word)),
+        Value::Array(items) => items.iter_mut().for_each(|item| blank(item, word)),
+        Value::String(text) => word.clone_into(text),
+        _ => {}
+    }
+}
+
 /// Covers the values of everything that has a telling name, and secrets in texts.
-fn cover(value: &mut Value) {
+pub fn cover(value: &mut Value) {
     match value {
         Value::Object(fields) => {
-            let is_secret = fields.get("name").and_then(Value::as_str).is_some_and(is_secret);
+            // Manifests call it the name, Envoy's messages the key.
+            let is_secret = ["name", "key"].iter().filter_map(|field| fields.get(*field)?.as_str()).any(is_secret);
             for (name, value) in fields.iter_mut() {
-                let is_covered =
-                    name == "value" && is_secret || ["password", "token", "apiKey"].contains(&name.as_str());
+                let is_covered = is_secret && VALUES.contains(&name.as_str()) || TELLING.contains(&name.as_str());
                 match value {
-                    Value::String(text) if is_covered => REDACTED.clone_into(text),
+                    Value::String(_) | Value::Array(_) if is_covered => blank(value, REDACTED),
                     other => cover(other),
                 }
             }
@@ -90,7 +142,15 @@ pub fn text(text: &str) -> String {
 }
 
 fn of_line(line: &str) -> String {
-    let line = behind(line, "Bearer ", |rest| {
+    // A match of a route in our words, `header x-api-key VALUE`, and a field in YAML. Both may stand in a text of JSON.
+    // Nothing tells where the value of a match ends, so the rest of that text goes with it.
+    static NAMED: LazyLock<Option<Regex>> = LazyLock::new(|| {
+        let (names, fields) = (SECRET.join("|").replace('-', "[-_]"), TELLING.join("|"));
+        let of_match = format!(r"((?:header|query|cookie) (?i-u:[\w-]*(?:{names})[\w-]*) )");
+        Regex::new(&format!(r#"{of_match}(?:[^"\\\n]|\\.)+|((?:{fields}): (?:\\?"|')?)[^\s,"'\\{{}}|>]+"#)).ok()
+    });
+    let line = NAMED.as_ref().map_or(line.into(), |named| named.replace_all(line, format!("${{1}}${{2}}{REDACTED}")));
+    let line = behind(&line, "Bearer ", |rest| {
         rest.find(|sign: char| !(sign.is_ascii_alphanumeric() || "-._~+/=".contains(sign)))
     });
     behind(&line, "://", |rest| {
@@ -155,5 +215,20 @@ mod tests {
         let mut secret = json!({"kind": "Secret", "metadata": {"name": "s"}, "data": {"a": 7}});
         object(ObjectKind::Secret, &mut secret);
         assert_eq!(secret, Value::Null);
+    }
+
+    #[test]
+    fn credentials_go_in_whatever_shape_they_stand() {
+        let mut written = serde_json::json!([
+            {"name": "X-Api-Key", "values": ["HUSH"]},
+            {"key": "x-api-key", "value": "HUSH"},
+            "redis: {password: \"HUSH\", port: 1}\n",
+            r#"["PathPrefix /, header x-user ann, header x-api-key u=\"HUSH\", a{1,2}\\.HUSH", "next"]"#,
+            {"name": "access_token", "safeRegex": "HUSH"},
+        ]);
+        cover(&mut written);
+        assert!(!written.to_string().contains("HUSH"), "{written}");
+        assert_eq!(written[2], "redis: {password: \"redacted\", port: 1}\n");
+        assert_eq!(written[3], r#"["PathPrefix /, header x-user ann, header x-api-key redacted", "next"]"#);
     }
 }

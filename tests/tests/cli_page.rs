@@ -21,13 +21,16 @@ const BUNDLE: &str = "gateway-bundle.tar.gz";
 
 /// An example for each command that needs neither an agent nor a cluster, with how it ends; the archive is made first, and has
 /// what can be known without an agent. Other tests run the others: `tests/tests/trace/commands.rs` and `tests/tests/cluster`.
-const EXAMPLES: [(&str, Exit); 13] = [
+const EXAMPLES: [(&str, Exit); 16] = [
     ("bundle -f examples/quickstart --agent 127.0.0.1:1 -o gateway-bundle.tar.gz", Exit::Fine),
     ("explain httproute/returns -f examples/quickstart", Exit::Problem),
     ("status -f examples/quickstart", Exit::Problem),
     ("status httproute --from gateway-bundle.tar.gz", Exit::Problem),
     ("trace http://www.example.com:8888/green -f examples/quickstart", Exit::Fine),
     ("translate -f examples/quickstart --to xds --type cluster", Exit::Fine),
+    ("graph httproute/returns -f examples/quickstart", Exit::Problem),
+    ("ir -f examples/quickstart", Exit::Fine),
+    ("snapshot -f examples/quickstart", Exit::Fine),
     ("analyze -f examples/quickstart", Exit::Problem),
     ("diff -f examples/quickstart/routes.yaml --against gateway-bundle.tar.gz", Exit::Fine),
     ("install --gateway-class eg --gateway-api-crds none -o yaml", Exit::Fine),

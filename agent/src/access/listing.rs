@@ -137,7 +137,7 @@ async fn hidden(filter: &Filter, listed: &Listed, visitor: &Visitor) -> Result<O
         None => Some(None),
     });
     let names: Option<Vec<&str>> = asked.clone().collect();
-    if asked.clone().next().is_none() && (!filter.objects.is_empty() || matches!(kind, Kind::Used(_))) {
+    if asked.clone().next().is_none() && (!filter.objects.is_empty() || !kind.is_listed()) {
         return Ok(None);
     }
     let all = listed.right("", "").of_all("");

@@ -28,7 +28,11 @@ pub async fn nameable(visitor: &Visitor, questions: &[Question]) -> Result<Namea
     // The answer about something that is used names who does.
     let is_used = questions.iter().any(|question| matches!(question.kind, Kind::Used(_)));
     let users = Kind::every().filter(|kind| is_used && *kind != EXTENSION);
-    let asked = kinds.chain(users).map(|kind| (kind.group(), kind.plural()));
+    // Any answer names the policies that count, and that about a policy the Routes that it counts for.
+    let is_policy = questions.iter().any(|question| matches!(question.kind, Kind::Written(_)));
+    let policies = Kind::all()
+        .filter(|kind| matches!(kind, Kind::Written(_)) && *kind != EXTENSION || is_policy && kind.route().is_some());
+    let asked = kinds.chain(users).chain(policies).map(|kind| (kind.group(), kind.plural()));
     let resources: BTreeSet<_> = ADVISED.into_iter().chain(asked).collect();
     let namespaces: BTreeSet<&str> = questions.iter().map(|question| &*question.key.namespace).collect();
     let mut allowed = BTreeSet::new();

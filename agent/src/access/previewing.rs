@@ -3,6 +3,7 @@
 
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::preview::report::Preview;
+use gateway_shared::trace::request::Request;
 use tonic::Status;
 
 use super::Visitor;
@@ -52,6 +53,17 @@ pub async fn covered(mut preview: Preview, visitor: &Visitor) -> Result<Preview,
         preview.hidden.push("what changes about objects that you may not get".to_owned());
     }
     for change in &mut preview.requests {
+        if let Some(route) = &change.made_from
+            && !visitor.may_get(route).await?
+        {
+            // It spells out what that Route matches. Whether it fares worse is still told.
+            change.made_from = None;
+            change.request = Request::parse("GET", "http://of-somebody-else/", &[], None).map_err(Status::internal)?;
+            for ending in [&mut change.before, &mut change.after] {
+                ending.answer = if ending.good { "a good answer" } else { "a bad answer" }.to_owned();
+                ending.differs.clear();
+            }
+        }
         let sees_gateway = visitor.may_get(&change.gateway).await?;
         if !sees_gateway {
             change.gateway.namespace.clear();
@@ -111,13 +123,13 @@ mod tests {
         let of = |kind: &str, namespace: &str, name: &str| json!({"kind": kind, "namespace": namespace, "name": name});
         let finding = |object| json!({"state": "new", "code": "EGX-2201", "severity": "error", "object": object, "cause": "c", "fix": [], "docs": "d"});
         let request =
-            json!({"method": "GET", "secure": false, "address": "h", "port": 80, "authority": "h", "path": "/"});
+            json!({"method": "GET", "secure": false, "address": "h", "port": 80, "authority": "h", "path": "/vault"});
         let preview = json!({
             "apiVersion": "v", "kind": "Preview",
             "findings": [finding(of("HTTPRoute", "shop", "cart")), finding(of("HTTPRoute", "bank", "vault"))],
             "resources": [{"fleet": "infra/edge", "type": "cluster", "name": "httproute/bank/vault", "change": "removed"}],
             "requests": [{
-                "request": request, "gateway": of("Gateway", "infra", "edge"),
+                "request": request, "madeFrom": of("HTTPRoute", "bank", "vault"), "gateway": of("Gateway", "infra", "edge"),
                 "before": {"route": of("HTTPRoute", "bank", "vault"), "answer": "what bank/vault answers", "good": true},
                 "after": {"route": of("HTTPRoute", "shop", "cart"), "answer": "what shop/cart answers", "good": true},
             }],
@@ -126,6 +138,11 @@ mod tests {
         let told = covered(serde_json::from_value(preview).unwrap(), &own).await.unwrap();
         assert_eq!((told.findings.len(), told.hidden.len()), (1, 2));
         let told = serde_json::to_string(&told).unwrap();
-        assert!(told.contains("shop/cart") && !told.contains("vault") && !told.contains("infra"), "{told}");
+        assert!(
+            told.contains(r#""route":{"kind":"HTTPRoute","namespace":"shop","name":"cart"}"#)
+                && !told.contains("vault")
+                && !told.contains("infra"),
+            "{told}"
+        );
     }
 }

@@ -120,7 +120,20 @@ impl ExplainService {
         nameable: Nameable,
         make: impl FnOnce(&Facts<'_>) -> Result<T, Status> + Send + 'static,
     ) -> Result<T, Status> {
-        let live = self.witnesses.gather(&translated.outcome, &concern).await;
+        self.answer_about(&[], translated, concern, nameable, make).await
+    }
+
+    /// The same, and it is known which of `objects` have a stale status.
+    async fn answer_about<T: Send + 'static>(
+        &self,
+        objects: &[(Kind, ObjectKey)],
+        translated: Arc<Translated>,
+        concern: Concern,
+        nameable: Nameable,
+        make: impl FnOnce(&Facts<'_>) -> Result<T, Status> + Send + 'static,
+    ) -> Result<T, Status> {
+        let mut live = self.witnesses.gather(&translated.outcome, &concern).await;
+        live.stale = self.authors.stale(&translated.outcome, &self.journal, objects);
         let sources = sources(&translated.loaded);
         let moment = Moment { translated, sources, live };
         tokio::task::spawn_blocking(move || make(&moment.facts().naming(nameable)))
@@ -210,7 +223,8 @@ impl Agent for ExplainService {
         let nameable = naming::nameable(&visitor, &questions).await?;
         let translated = self.translated().await?;
         let concern = about(&translated, |facts| concern::of_questions(facts, &questions));
-        let reports = self.answer(translated, concern, nameable, move |facts| {
+        let objects: Vec<_> = questions.iter().map(|question| (question.kind, question.key.clone())).collect();
+        let reports = self.answer_about(&objects, translated, concern, nameable, move |facts| {
             let reports = questions.iter().map(|question| json(&explain(question, facts)));
             reports.collect::<Result<_, _>>()
         });
@@ -218,7 +232,7 @@ impl Agent for ExplainService {
     }
 
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
-        let (visitor, StatusRequest { targets, namespace, selector }) = self.receive(request).await?;
+        let (visitor, StatusRequest { targets, namespace, selector, at_once }) = self.receive(request).await?;
         let filter = filter(&targets, namespace, &selector, &self.extensions)?;
         let translated = self.translated().await?;
         let objects = about(&translated, |facts| concern::objects(facts, &filter));
@@ -228,17 +242,21 @@ impl Agent for ExplainService {
         let used: Vec<Question> =
             used.map(|(kind, key)| Question { kind: *kind, key: key.clone(), all: false }).collect();
         let nameable = if used.is_empty() { Nameable::Everything } else { naming::nameable(&visitor, &used).await? };
-        let concern = about(&translated, |facts| concern::of_objects(facts, objects));
+        let mut concern = about(&translated, |facts| concern::of_objects(facts, objects.iter().cloned()));
+        if at_once {
+            concern.values_mut().for_each(|clusters| *clusters = Clusters::Unasked);
+        }
         let asked = filter.clone();
-        let list = self.answer(translated, concern, nameable, move |facts| Ok(status::status(facts, &filter)));
+        let list =
+            self.answer_about(&objects, translated, concern, nameable, move |facts| Ok(status::status(facts, &filter)));
         let mut list = list.await?;
         listing::cut(&mut list, &asked, &self.extensions, &visitor).await?;
         Ok(Response::new(StatusResponse { list: json(&list)? }))
     }
 
     async fn graph(&self, request: Request<GraphRequest>) -> Result<Response<GraphResponse>, Status> {
-        let (visitor, GraphRequest { targets, namespace, limit }) = self.receive(request).await?;
-        let filter = filter(&targets, namespace, "", &self.extensions)?;
+        let (visitor, GraphRequest { targets, namespace, limit, selector }) = self.receive(request).await?;
+        let filter = filter(&targets, namespace, &selector, &self.extensions)?;
         let translated = self.translated().await?;
         let readable = match &visitor {
             Visitor::Anybody { keys: _ } => Readable::Everything,
@@ -333,13 +351,13 @@ impl Agent for ExplainService {
     }
 
     async fn proxies(&self, request: Request<ProxiesRequest>) -> Result<Response<ProxiesResponse>, Status> {
-        let (visitor, ProxiesRequest { gateway }) = self.receive(request).await?;
-        let gateway = gateway.split_once('/').map(|(namespace, name)| ObjectKey::new(namespace, name));
-        if let Some(gateway) = &gateway {
+        let (visitor, ProxiesRequest { gateway, selector }) = self.receive(request).await?;
+        let gateways = proxies::Gateways::read(&gateway, &selector).map_err(Status::invalid_argument)?;
+        if let Some(gateway) = gateways.named() {
             visitor.needs(&Right::get(Kind::Gateway, &gateway.namespace, &gateway.name)).await?;
         }
         let translated = self.translated().await?;
-        let fleets = about(&translated, |facts| proxies::fleets(facts, gateway.as_ref()));
+        let fleets = about(&translated, |facts| gateways.fleets(facts));
         let fleets = running::readable(fleets, &visitor).await?;
         // What warms is told without naming a cluster.
         let nothing_more = || Clusters::Named(BTreeSet::new());
@@ -347,7 +365,7 @@ impl Agent for ExplainService {
         let asked: Vec<Arc<str>> = concern.keys().cloned().collect();
         let list =
             self.answer(translated, concern, Nameable::Everything, move |facts| Ok(proxies::proxies(facts, &asked)));
-        let list = running::covered(list.await?, gateway.is_some(), &visitor).await?;
+        let list = running::covered(list.await?, gateways.named().is_some(), &visitor).await?;
         Ok(Response::new(ProxiesResponse { list: json(&list)? }))
     }
 

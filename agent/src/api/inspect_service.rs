@@ -5,8 +5,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::join_all;
 use futures::{StreamExt as _, stream};
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::explain::facts::concern::{self, Concern};
 use gateway_shared::explain::question::{Kind, Question};
 use gateway_shared::explain::report::Subject;
@@ -70,13 +70,20 @@ impl InspectService {
         seeing::covered(sample, target.map(|(_, object)| object), visitor).await
     }
 
-    /// The fleet of `gateway` (`namespace/name`), or those of all Gateways that `visitor` may get.
-    async fn fleets(&self, translated: &Translated, gateway: &str, visitor: &Visitor) -> Result<Vec<Arc<str>>, Status> {
-        let named = gateway.split_once('/').map(|(namespace, name)| ObjectKey::new(namespace, name));
+    /// The fleets of the Gateways that are meant ([`proxies::Gateways::read`]), as far as `visitor` may get these.
+    async fn fleets(
+        &self,
+        translated: &Translated,
+        gateway: &str,
+        selector: &str,
+        visitor: &Visitor,
+    ) -> Result<Vec<Arc<str>>, Status> {
+        let gateways = proxies::Gateways::read(gateway, selector).map_err(Status::invalid_argument)?;
+        let named = gateways.named();
         if let Some(key) = &named {
             visitor.needs(&Right::get(Kind::Gateway, &key.namespace, &key.name)).await?;
         }
-        let fleets = about(translated, |facts| proxies::fleets(facts, named.as_ref()));
+        let fleets = about(translated, |facts| gateways.fleets(facts));
         if let (Some(key), true) = (&named, fleets.is_empty()) {
             return Err(Status::not_found(format!("there is no Gateway {key} that is served")));
         }
@@ -139,7 +146,7 @@ impl Inspect for InspectService {
     }
 
     async fn resources(&self, request: Request<ResourcesRequest>) -> Result<Response<ResourcesResponse>, Status> {
-        let (visitor, ResourcesRequest { gateway, proxy, types, held }) = self.known.receive(request).await?;
+        let (visitor, ResourcesRequest { gateway, proxy, types, held, selector }) = self.known.receive(request).await?;
         let kinds = types.iter().map(|label| {
             let kind = ResourceType::ALL.into_iter().find(|kind| kind.label() == label);
             kind.ok_or_else(|| Status::invalid_argument(format!("`{label}` is no type of resource we serve")))
@@ -148,19 +155,25 @@ impl Inspect for InspectService {
         let kinds = if kinds.is_empty() { ResourceType::ALL.to_vec() } else { kinds };
         let translated = self.known.translated().await?;
         let named = Some(proxy.as_str()).filter(|proxy| !proxy.is_empty());
-        let (mut items, mut unknown) = (Vec::new(), Vec::new());
-        for ir_key in self.fleets(&translated, &gateway, &visitor).await? {
-            let Some(snapshot) = self.known.witnesses.cache.get(&ir_key) else { continue };
-            for kind in &kinds {
+        let fleets = self.fleets(&translated, &gateway, &selector, &visitor).await?;
+        let (witnesses, translated) = (&self.known.witnesses, &translated);
+        let mut asked = Vec::new();
+        for (ir_key, &kind) in fleets.iter().flat_map(|ir_key| std::iter::repeat(ir_key).zip(&kinds)) {
+            let Some(snapshot) = witnesses.cache.get(ir_key) else { continue };
+            asked.push(async move {
+                let table = &snapshot.table;
                 if !held {
-                    items.extend(about(&translated, |facts| resources::served(facts, &ir_key, &snapshot.table, *kind)));
-                    continue;
+                    return (about(translated, |facts| resources::served(facts, ir_key, table, kind)), Vec::new());
                 }
-                let asked = self.known.witnesses.resources(&translated.outcome, &ir_key, &snapshot.table, *kind, named);
-                let (has, silent) = asked.await;
-                unknown.extend(silent);
-                items.extend(about(&translated, |facts| resources::held(facts, &ir_key, &snapshot.table, *kind, &has)));
-            }
+                let (has, silent) = witnesses.resources(&translated.outcome, ir_key, table, kind, named).await;
+                (about(translated, |facts| resources::held(facts, ir_key, table, kind, &has)), silent)
+            });
+        }
+        // All at once, so that the waits for those who don't answer don't add up.
+        let (mut items, mut unknown) = (Vec::new(), Vec::new());
+        for (found, silent) in join_all(asked).await {
+            items.extend(found);
+            unknown.extend(silent);
         }
         let list = seeing::resources(ResourceList::new(items, unknown), &visitor).await?;
         if held && named.is_some() && list.items.is_empty() && list.unknown.is_empty() {
@@ -170,14 +183,15 @@ impl Inspect for InspectService {
     }
 
     async fn bootstrap(&self, request: Request<BootstrapRequest>) -> Result<Response<BootstrapResponse>, Status> {
-        let (visitor, BootstrapRequest { gateway, proxy }) = self.known.receive(request).await?;
+        let (visitor, BootstrapRequest { gateway, proxy, selector }) = self.known.receive(request).await?;
         // What an EnvoyProxy says of it may hold credentials.
         visitor.needs(&Right::every_secret()).await?;
         let translated = self.known.translated().await?;
         let named = Some(proxy.as_str()).filter(|proxy| !proxy.is_empty());
         let mut answer = BootstrapResponse::default();
-        for ir_key in self.fleets(&translated, &gateway, &visitor).await? {
-            let (told, silent) = self.known.witnesses.bootstraps(&translated.outcome, &ir_key, named).await;
+        let fleets = self.fleets(&translated, &gateway, &selector, &visitor).await?;
+        let asked = fleets.iter().map(|ir_key| self.known.witnesses.bootstraps(&translated.outcome, ir_key, named));
+        for (told, silent) in join_all(asked).await {
             for (proxy, bootstrap) in told {
                 answer.bootstraps.insert(proxy, json(&bootstrap)?);
             }
@@ -190,13 +204,12 @@ impl Inspect for InspectService {
         &self,
         request: Request<RepresentationRequest>,
     ) -> Result<Response<RepresentationResponse>, Status> {
-        let (visitor, RepresentationRequest { gateway }) = self.known.receive(request).await?;
+        let (visitor, RepresentationRequest { gateway, selector }) = self.known.receive(request).await?;
         // Private keys are in it.
         visitor.needs(&Right::every_secret()).await?;
         let translated = self.known.translated().await?;
-        let fleets = self.fleets(&translated, &gateway, &visitor).await?;
-        let ir_key = fleets.first().filter(|_| !gateway.is_empty()).map(|key| &**key);
-        let document = representation(&translated.outcome.translation, ir_key)
+        let fleets = self.fleets(&translated, &gateway, &selector, &visitor).await?;
+        let document = representation(&translated.outcome.translation, Some(&fleets))
             .map_err(|error| Status::internal(format!("it can't be written as JSON: {error}")))?;
         Ok(Response::new(RepresentationResponse { representation: json(&document)? }))
     }
@@ -211,7 +224,7 @@ impl Inspect for InspectService {
                 let (kind, object) = self.named(target, &visitor).await?;
                 concern_of(&translated, &visitor, Some(&(kind, object))).await?.into_keys().collect()
             }
-            None => self.fleets(&translated, "", &visitor).await?,
+            None => self.fleets(&translated, "", "", &visitor).await?,
         };
         let (mut pods, mut files) = (Vec::new(), Vec::new());
         for ir_key in &fleets {
@@ -241,10 +254,10 @@ impl Inspect for InspectService {
         let changes = reset || !levels.is_empty();
         let named = Some(proxy.as_str()).filter(|proxy| !proxy.is_empty());
         let (mut items, mut unknown) = (Vec::new(), Vec::new());
-        for ir_key in self.fleets(&translated, &gateway, &visitor).await? {
+        for ir_key in self.fleets(&translated, &gateway, "", &visitor).await? {
             if changes {
                 // Merged Gateways share their proxies, and so what these log.
-                let all = about(&translated, |facts| proxies::fleets(facts, None));
+                let all = about(&translated, proxies::fleets);
                 for key in all.into_iter().filter(|(key, _)| *key == ir_key).flat_map(|(_, gateways)| gateways) {
                     visitor.needs(&Right::update(Kind::Gateway, &key.namespace, &key.name)).await?;
                 }

@@ -3,7 +3,9 @@
 use axum::extract::Query;
 use axum::response::Html;
 use gateway_shared::explain::graph::Graph;
-use gateway_shared::explain::report::{Became, Fact, Finding, Layer, Report, Severity, Subject, Verdict};
+use gateway_shared::explain::report::{
+    Became, EffectivePolicy, Fact, Finding, Layer, Report, Severity, Subject, Verdict,
+};
 use gateway_shared::proto::v1::agent_server::Agent as _;
 use gateway_shared::proto::v1::{ExplainRequest, GraphRequest, Target};
 use maud::{Markup, html};
@@ -34,19 +36,22 @@ pub(super) async fn page(asker: Asker, Query(wanted): Query<Wanted>) -> Result<H
     let report = answer.reports.first().ok_or_else(|| Status::internal("there is no report"))?;
     let report: Report = read(report)?;
     let namespace = (!namespace.is_empty()).then_some(namespace);
-    let question = GraphRequest { targets: vec![target], namespace, limit: SHOWN };
+    let question = GraphRequest { targets: vec![target], namespace, limit: SHOWN, selector: String::new() };
     let answer = asker.service.graph(asker.asks(question)).await?.into_inner();
     let graph: Graph = read(&answer.graph)?;
     Ok(frame(&report.object.key(), Tab::Objects, &content(&report, &graph)))
 }
 
 fn content(report: &Report, graph: &Graph) -> Markup {
-    let Report { api_version: _, kind: _, object, verdict, layers, became } = report;
+    let Report { api_version: _, kind: _, object, verdict, layers, policies, became } = report;
     let known = [object.generation.map(|generation| format!("generation {generation}")), object.origin.clone()];
     html! {
         h1 { (object.key()) " " span.kind { (object.kind) } }
         p.lead { (verdict_in_words(*verdict)) @for known in known.into_iter().flatten() { " · " span.faint { (known) } } }
         ol.layers { @for one in layers { (layer(one, report)) } }
+        @if !policies.is_empty() {
+            section { h2 { "Policies that count" } @for one in policies { (policy(one)) } }
+        }
         @if !graph.nodes.is_empty() {
             section { h2 { "What it hangs on, and what hangs on it" } (figure(graph)) }
         }
@@ -115,6 +120,19 @@ fn facts(facts: &[Fact]) -> Markup {
     html! {
         @if !facts.is_empty() {
             dl { @for Fact { label, text } in facts { div { dt { (label) } dd { (text) } } } }
+        }
+    }
+}
+
+fn policy(effective: &EffectivePolicy) -> Markup {
+    let EffectivePolicy { policy, covers, merged_with, overrides, settings } = effective;
+    html! {
+        h3 { (named(policy)) }
+        dl {
+            div { dt { "covers" } dd { (covers.join(", ")) } }
+            @if let Some(above) = merged_with { div { dt { "merged with" } dd { (named(above)) } } }
+            @for other in overrides { div { dt { "overrides" } dd { (named(other)) } } }
+            @if let Some(settings) = settings { div { dt { "asks for" } dd { code { (settings) } } } }
         }
     }
 }

@@ -26,7 +26,7 @@ pub(super) struct Wanted {
 
 pub(super) async fn page(asker: Asker, Query(wanted): Query<Wanted>) -> Result<Html<String>, Refused> {
     let namespace = Some(wanted.namespace.trim().to_owned()).filter(|namespace| !namespace.is_empty());
-    let question = GraphRequest { targets: Vec::new(), namespace, limit: SHOWN };
+    let question = GraphRequest { targets: Vec::new(), namespace, limit: SHOWN, selector: String::new() };
     let answer = asker.service.graph(asker.asks(question)).await?.into_inner();
     let graph: Graph = read(&answer.graph)?;
     let counted = graph.nodes.iter().any(|node| node.stands_for.is_some());

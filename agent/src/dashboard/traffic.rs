@@ -44,7 +44,9 @@ pub(super) async fn page(asker: Asker, Extension(recorder): Extension<Recorder>)
 
 fn content(steps: &[Arc<Traffic>], seen: &BTreeSet<&Subject>, left_out: &[String]) -> Markup {
     let seconds = steps.iter().map(|step| step.milliseconds).sum::<u64>() / 1000;
-    let unknown: Vec<&Silent> = steps.last().map(|step| step.unknown.iter().collect()).unwrap_or_default();
+    // They are of anybody's Gateways.
+    let unknown: Vec<&Silent> =
+        steps.last().filter(|_| left_out.is_empty()).map(|step| step.unknown.iter().collect()).unwrap_or_default();
     html! {
         h1 { "Traffic" }
         (hidden(left_out))

@@ -178,7 +178,7 @@ impl Witnesses {
             }
         };
         let (fleets, rate_limits) = futures::future::join(futures::future::join_all(fleets), rate_limits).await;
-        LiveEvidence { fleets: fleets.into_iter().collect(), rate_limits }
+        LiveEvidence { fleets: fleets.into_iter().collect(), rate_limits, ..LiveEvidence::default() }
     }
 
     /// Why that nobody is connected says nothing yet: the agent has just started, and proxies are on their way back.
@@ -195,8 +195,8 @@ impl Witnesses {
         let Some(address) = instance.and_then(|instance| instance.state.admin.as_ref()) else {
             return Some(Known::unknown("Envoy is not running yet"));
         };
-        let _room = self.room.acquire().await.ok()?;
         let asked = async {
+            let _room = self.room.acquire().await;
             let stream = address.connect().await.map_err(|error| error.to_string())?;
             envoy::ask(stream, key, question, &self.memory).await
         };

@@ -19,7 +19,7 @@ use super::Witnesses;
 use super::admin::{Admin, by_name};
 use super::envoy::{ALL_CLUSTERS, BY_NAME, Statuses};
 
-/// How long one proxy may take for all of its answers.
+/// How long one proxy may take for all of its answers, the wait for its turn included.
 const ANSWER_LIMIT: Duration = Duration::from_secs(8);
 
 /// What a proxy has, by its name; and those that gave no answer.
@@ -119,8 +119,10 @@ impl Witnesses {
         proxies.retain(|(name, _)| named.is_none_or(|wanted| wanted == name));
         let ask = &ask;
         let asked = proxies.into_iter().map(|(name, proxy)| async move {
-            let _room = self.room.acquire().await;
-            let answer = async { ask(proxy.admin().await?).await };
+            let answer = async {
+                let _room = self.room.acquire().await;
+                ask(proxy.admin().await?).await
+            };
             let answer = tokio::time::timeout(ANSWER_LIMIT, answer)
                 .await
                 .unwrap_or_else(|_| Err(format!("its Envoy didn't answer within {} s", ANSWER_LIMIT.as_secs())));

@@ -1,19 +1,29 @@
-//! When an object was written: the API server notes it for every author, and a file has its time.
+//! When an object was written: the API server notes it for every author, and a file has its time. And whether its status has followed.
 
-use std::time::Duration;
+use std::collections::BTreeMap;
+use std::time::{Duration, SystemTime};
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_shared::explain::facts::sources::Identity;
+use gateway_shared::explain::facts::stale::Observed;
 use gateway_shared::explain::question::Kind;
+use gateway_shared::gatewayapi::status::object::{HeldFleets, Statuses};
+use gateway_shared::gatewayapi::status::subjects::{Subject, SubjectKind};
+use gateway_shared::pipeline::Outcome;
+use gateway_shared::reading::read;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 use kube::core::DynamicObject;
 use kube::{Api, Client};
 
 use crate::provider::Loaded;
 use crate::provider::kube::{Seen, api_resource};
-use crate::translation::journal::milliseconds;
+use crate::translation::journal::{Journal, milliseconds};
 
 /// How long the API server may take: without this time an answer is as good.
 const ANSWER_LIMIT: Duration = Duration::from_secs(2);
+
+/// How long after a change a status may be under way.
+const WRITING: Duration = Duration::from_secs(5);
 
 /// Who knows when objects were written.
 #[derive(Clone)]
@@ -39,6 +49,33 @@ impl std::fmt::Debug for Authors {
 }
 
 impl Authors {
+    /// Those of `objects` whose status in the cluster should be about their generation by now and isn't, with the one it is about.
+    #[must_use]
+    pub fn stale(
+        &self,
+        outcome: &Outcome,
+        journal: &Journal,
+        objects: &[(Kind, ObjectKey)],
+    ) -> BTreeMap<Identity, Option<i64>> {
+        let Self::Cluster { client: _, seen } = self else { return BTreeMap::new() };
+        let Outcome { resources, config, translation, snapshots: _ } = outcome;
+        let (held, served) = (HeldFleets::new(), outcome.served());
+        let statuses = Statuses { resources, config, translation, live: None, held: &held, served: &served };
+        let settled = milliseconds(SystemTime::now() - WRITING);
+        let stale = |(kind, key): &(Kind, ObjectKey)| {
+            let generation = Some(resources.metadata(kind.kind(), key)?.generation);
+            let observed = seen.get(kind.kind(), key)?.observed_by(&config.controller_name);
+            if observed >= generation || journal.of(*kind, key, &[]).1.first().is_some_and(|last| last.seen > settled) {
+                return None;
+            }
+            // Of what isn't ours nothing is said.
+            let ours = statuses.of(&Subject::new(SubjectKind::named(kind.kind())?, key.clone()))?;
+            let is_owed = read::<Observed>(&ours).ok()?.by(&config.controller_name) == generation;
+            is_owed.then(|| ((kind.kind().to_owned(), key.clone()), observed))
+        };
+        objects.iter().filter_map(stale).collect()
+    }
+
     /// When what `loaded` holds under this key was written, in milliseconds since 1970, if that can be found out.
     pub async fn written(&self, loaded: &Loaded, kind: Kind, key: &ObjectKey) -> Option<u64> {
         match self {

@@ -3,7 +3,7 @@
 use clap::{Args, ValueEnum};
 
 use super::output::Format;
-use super::selection::Namespace;
+use super::selection::Scope;
 use super::source::{Agent, Files};
 
 /// What `explain` is asked.
@@ -22,6 +22,12 @@ Examples:
   # Who uses this Service, and do requests get there? The same for a backend, a secret, an envoyproxy:
   {name} explain service/cart -n shop
 
+  # Where does this policy count, merged with what, and with which settings?
+  {name} explain backendtrafficpolicy/retries -n shop -o wide
+
+  # Every Route with a label:
+  {name} explain httproutes -A -l app=checkout
+
   # Which object made this resource of Envoy's?
   {name} explain xds httproute/shop/checkout/rule/0
 
@@ -36,9 +42,9 @@ pub struct Explain {
     #[arg(required = true, value_name = "TYPE/NAME")]
     pub object: Vec<String>,
 
-    /// Which namespace.
+    /// Among which.
     #[command(flatten)]
-    pub namespace: Namespace,
+    pub scope: Scope,
 
     /// Look on behind the first broken layer
     #[arg(long)]

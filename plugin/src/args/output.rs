@@ -25,3 +25,15 @@ pub enum Format {
     /// The names of the objects, one a line
     Name,
 }
+
+impl Format {
+    /// The format of documents that it is.
+    #[must_use]
+    pub const fn document(self) -> Option<Document> {
+        match self {
+            Self::Json => Some(Document::Json),
+            Self::Yaml => Some(Document::Yaml),
+            Self::Table | Self::Wide | Self::Name => None,
+        }
+    }
+}

@@ -92,6 +92,8 @@ pub enum Reported {
     Json,
     /// All of it as YAML
     Yaml,
+    /// The objects that would change or have a new finding, one a line
+    Name,
     /// A test case an object, which fails for what is new and wrong
     Junit,
     /// Findings for code scanning (SARIF 2.1.0)

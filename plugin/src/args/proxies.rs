@@ -3,7 +3,7 @@
 use clap::Args;
 
 use super::output::Format;
-use super::selection::Namespace;
+use super::selection::Scope;
 use super::source::Agent;
 
 /// What `proxies` is asked.
@@ -21,9 +21,13 @@ pub struct Proxies {
     #[arg(value_name = "GATEWAY")]
     pub gateway: Option<String>,
 
-    /// Which namespace.
+    /// Among which.
     #[command(flatten)]
-    pub namespace: Namespace,
+    pub scope: Scope,
+
+    /// Go on until it is interrupted, and show what changes
+    #[arg(short, long, conflicts_with = "from")]
+    pub watch: bool,
 
     /// The agent to ask.
     #[command(flatten)]

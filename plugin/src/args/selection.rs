@@ -12,6 +12,42 @@ pub struct Namespace {
     pub namespace: Option<String>,
 }
 
+/// The flags that say among which objects to look.
+#[derive(Clone, Debug, Default, Args)]
+pub struct Scope {
+    /// The namespace
+    #[arg(short, long, value_name = "NAMESPACE")]
+    pub namespace: Option<String>,
+
+    /// Every namespace
+    #[arg(short = 'A', long, conflicts_with = "namespace")]
+    pub all_namespaces: bool,
+
+    /// Only objects with these labels: key=value, key!=value, key, !key
+    #[arg(short = 'l', long, value_name = "SELECTOR", default_value = "", hide_default_value = true)]
+    pub selector: String,
+}
+
+impl Scope {
+    /// The namespace that is meant, none for all. `here` is that of the context; files have none, and all of them are meant.
+    #[must_use]
+    pub fn namespace_or(&self, here: Option<&str>) -> Option<String> {
+        self.namespace.as_deref().or(here).filter(|_| !self.all_namespaces).map(str::to_owned)
+    }
+
+    /// The Gateways that are meant, as an agent is asked: `namespace/name`, with nothing for what may be anything. Proxies stand
+    /// elsewhere than those who ask about them, so the namespace `here` counts only for one that is `named`.
+    #[must_use]
+    pub fn gateways(&self, named: Option<&str>, here: &str) -> String {
+        match named.map(|name| name.trim_start_matches("gateway/")) {
+            Some(key) if key.contains('/') => key.to_owned(),
+            name => {
+                format!("{}/{}", self.namespace_or(name.and(Some(here))).unwrap_or_default(), name.unwrap_or_default())
+            }
+        }
+    }
+}
+
 /// Kinds, and maybe names of objects of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {

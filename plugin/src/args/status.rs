@@ -3,7 +3,7 @@
 use clap::Args;
 
 use super::output::Format;
-use super::selection::Namespace;
+use super::selection::Scope;
 use super::source::{Agent, Files};
 
 /// What `status` is asked.
@@ -16,6 +16,9 @@ Examples:
   # The Routes of one namespace that carry a label:
   {name} status httproutes -n shop -l app=checkout
 
+  # During a rollout: a line whenever an object does better or worse
+  {name} status -A -w
+
   # What would become of manifests, without a cluster:
   {name} status -f manifests/
 ")]
@@ -24,17 +27,13 @@ pub struct Status {
     #[arg(value_name = "TYPE")]
     pub object: Vec<String>,
 
-    /// Which namespace.
+    /// Among which.
     #[command(flatten)]
-    pub namespace: Namespace,
+    pub scope: Scope,
 
-    /// Every namespace
-    #[arg(short = 'A', long, conflicts_with = "namespace")]
-    pub all_namespaces: bool,
-
-    /// Only objects with these labels: key=value, key!=value, key, !key
-    #[arg(short = 'l', long, value_name = "SELECTOR", default_value = "", hide_default_value = true)]
-    pub selector: String,
+    /// Go on until it is interrupted, and show what changes
+    #[arg(short, long, conflicts_with_all = ["filename", "from"])]
+    pub watch: bool,
 
     /// Manifests to ask.
     #[command(flatten)]

@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use super::output::Document;
+use super::output::Format;
 use super::source::Agent;
 
 /// What `version` is asked.
@@ -26,7 +26,7 @@ pub struct Version {
     #[command(flatten)]
     pub agent: Agent,
 
-    /// Print a document instead of lines
-    #[arg(short, long, value_enum, value_name = "FORMAT")]
-    pub output: Option<Document>,
+    /// How to print the answer
+    #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]
+    pub output: Format,
 }

@@ -1,6 +1,7 @@
 //! Answers from an archive: what the agent said when it was made or, where it said nothing, what its objects say.
 
 use std::cell::OnceCell;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ use gateway_shared::explain::facts::nameable::Nameable;
 use gateway_shared::explain::facts::sources::Sources;
 use gateway_shared::explain::filter::{Filter, LabelTerm};
 use gateway_shared::explain::graph::{Graph, Node, Readable, Selection, graph};
-use gateway_shared::explain::proxies::ProxyList;
+use gateway_shared::explain::proxies::{Gateways, ProxyList};
 use gateway_shared::explain::question::Question;
 use gateway_shared::explain::recording::Recording;
 use gateway_shared::explain::report::Report;
@@ -25,7 +26,10 @@ use gateway_shared::inspect::traffic::Traffic;
 use gateway_shared::pipeline::{self, Outcome};
 use gateway_shared::preview::preview;
 use gateway_shared::preview::report::Preview;
-use gateway_shared::proto::v1::{GraphRequest, ResourcesRequest, StatusRequest, Target, VersionResponse};
+use gateway_shared::proto::v1::{
+    GraphRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest, StatusRequest, Target, VersionResponse,
+};
+use gateway_shared::redaction;
 use gateway_shared::resources::{Resources, decode};
 use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Request;
@@ -122,6 +126,36 @@ impl Recorded {
         })
     }
 
+    /// The same for answers that would be wrong if they were made from no objects.
+    fn with_objects(&self) -> Result<&Outcome, Failure> {
+        Some(self.outcome()).filter(|outcome| !outcome.resources.is_empty()).ok_or_else(|| self.missing("objects"))
+    }
+
+    /// The Gateways that a question is about.
+    fn gateways(&self, gateway: &str, selector: &str) -> Result<Gateways, Failure> {
+        if !selector.is_empty() {
+            self.with_objects()?;
+        }
+        Gateways::read(gateway, selector).map_err(|message| Failure::new(Exit::Usage, message))
+    }
+
+    /// The fleets of `gateways`. Without objects they are known from `keys`, which are those of Gateways that aren't merged.
+    fn fleets<'k>(
+        &self,
+        gateways: &Gateways,
+        keys: impl Iterator<Item = &'k String>,
+    ) -> Result<Vec<Arc<str>>, Failure> {
+        let outcome = self.outcome();
+        let planned = gateways.fleets(&Facts::new(outcome, &Sources::default(), None)).into_iter().map(|(key, _)| key);
+        let by_key =
+            keys.collect::<BTreeSet<_>>().into_iter().filter(|key| gateways.has(&key_of(key), &outcome.resources));
+        let fleets: Vec<Arc<str>> = planned.chain(by_key.map(|key| key.as_str().into())).collect();
+        match gateways.named().filter(|_| fleets.is_empty()) {
+            Some(key) => Err(self.missing(&format!("a Gateway {key} that was served"))),
+            None => Ok(fleets),
+        }
+    }
+
     /// What its objects are translated with, and what they come to.
     #[must_use]
     pub fn translated(self) -> (Configuration, Outcome) {
@@ -145,12 +179,12 @@ impl Recorded {
             let asked = facts.subject_of(*kind, &key);
             let is_it = |report: &&Report| report.object.kind == asked.kind && report.object.key() == asked.key();
             match known.iter().find(is_it).cloned() {
-                Some(Report { object, layers, became, .. }) => {
-                    Ok(Report { became, ..Report::new(object, layers, *all) })
+                Some(Report { object, layers, became, policies, .. }) => {
+                    Ok(Report { became, policies, ..Report::new(object, layers, *all) })
                 }
                 // Its objects are not in an archive, so nobody can tell whether it was there.
                 None if *kind == EXTENSION => Err(self.missing(&format!("an explanation of {asked}"))),
-                None => Ok(explain(&question, &facts)),
+                None => self.with_objects().map(|_| explain(&question, &facts)),
             }
         };
         questions.iter().map(answer).collect()
@@ -161,13 +195,14 @@ impl Recorded {
     /// # Errors
     /// When the archive is damaged, or the request can't be understood.
     pub fn status(&self, request: &StatusRequest) -> Result<StatusList, Failure> {
-        let StatusRequest { targets, namespace, selector } = request;
+        let StatusRequest { targets, namespace, selector, at_once: _ } = request;
         let filter = self.filter(targets, namespace.as_ref(), selector)?;
-        if let Some(list) = self.document::<StatusList>(STATUS)? {
+        let was_listed = filter.objects.iter().all(|(kind, _)| kind.is_listed());
+        if let Some(list) = self.document::<StatusList>(STATUS)?.filter(|_| was_listed) {
             return Ok(list.only(&filter, &self.outcome().resources));
         }
         let sources = Sources::default();
-        Ok(status::status(&Facts::new(self.outcome(), &sources, None), &filter))
+        Ok(status::status(&Facts::new(self.with_objects()?, &sources, None), &filter))
     }
 
     /// What a list is asked for.
@@ -175,6 +210,9 @@ impl Recorded {
         let usage = |message: String| Failure::new(Exit::Usage, message);
         let objects = targets.iter().map(|target| meant(&target.kind, target.name.as_deref()));
         let labels = LabelTerm::parse_all(selector).map_err(usage)?;
+        if !labels.is_empty() {
+            self.with_objects()?;
+        }
         let filter = Filter { objects: objects.collect(), namespace: namespace.cloned(), labels };
         filter.among(&self.configuration.settings.extension_kinds()).map_err(usage)
     }
@@ -185,20 +223,22 @@ impl Recorded {
     /// When several Gateways may be meant.
     pub fn trace(&self, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
         let sources = Sources::default();
-        trace(&Facts::new(self.outcome(), &sources, None), request, gateway).map_err(|Unclear(gateways)| {
+        trace(&Facts::new(self.with_objects()?, &sources, None), request, gateway).map_err(|Unclear(gateways)| {
             let names: Vec<String> = gateways.iter().map(ToString::to_string).collect();
             Failure::new(Exit::Usage, format!("several Gateways may be meant: {}", names.join(", ")))
                 .hint("name one: --gateway NAMESPACE/NAME")
         })
     }
 
-    /// The proxies of `gateway` (`namespace/name`), or all.
+    /// The proxies of the Gateways of `request`.
     ///
     /// # Errors
     /// When nobody told of them, or the archive is damaged.
-    pub fn proxies(&self, gateway: &str) -> Result<ProxyList, Failure> {
+    pub fn proxies(&self, request: &ProxiesRequest) -> Result<ProxyList, Failure> {
+        let gateways = self.gateways(&request.gateway, &request.selector)?;
         let mut list: ProxyList = self.document(PROXIES)?.ok_or_else(|| self.missing("proxies"))?;
-        list.items.retain(|proxy| gateway.is_empty() || proxy.gateways.iter().any(|name| name == gateway));
+        list.items
+            .retain(|proxy| proxy.gateways.iter().any(|name| gateways.has(&key_of(name), &self.outcome().resources)));
         Ok(list)
     }
 
@@ -207,15 +247,18 @@ impl Recorded {
     /// # Errors
     /// When nobody told of them, or the archive is damaged.
     pub fn resources(&self, request: &ResourcesRequest) -> Result<ResourceList, Failure> {
-        let ResourcesRequest { gateway, proxy, types, held } = request;
+        let ResourcesRequest { gateway, proxy, types, held, selector } = request;
         let file = if *held { HELD } else { SERVED };
         let mut list: ResourceList = self.document(file)?.ok_or_else(|| self.missing("what proxies had"))?;
-        // Gateways that are merged share a fleet, which is called otherwise.
-        let key = gateway.split_once('/').map(|(namespace, name)| ObjectKey::new(namespace, name));
-        let fleet = key.and_then(|key| Some(self.outcome().translation.gateway(&key)?.ir_key.to_string()));
-        let fleet = fleet.as_ref().unwrap_or(gateway);
+        let of_gateways = self.proxies(&ProxiesRequest { gateway: gateway.clone(), selector: selector.clone() })?.items;
+        let keys = list.items.iter().map(|item| &item.fleet).chain(of_gateways.iter().flat_map(|it| &it.gateways));
+        let fleets = self.fleets(&self.gateways(gateway, selector)?, keys)?;
+        let everybody = self.proxies(&ProxiesRequest::default())?.items;
+        let is_meant =
+            |name: &String| (proxy.is_empty() || name == proxy) && of_gateways.iter().any(|it| it.name == *name);
+        list.unknown.retain(|silent| is_meant(&silent.proxy) || everybody.iter().all(|it| it.name != silent.proxy));
         list.items.retain(|item| {
-            (gateway.is_empty() || item.fleet == *fleet)
+            fleets.iter().any(|fleet| **fleet == item.fleet)
                 && (proxy.is_empty() || item.proxies.contains(proxy))
                 && (types.is_empty() || types.contains(&item.resource_type))
         });
@@ -230,18 +273,14 @@ impl Recorded {
         self.document(TRAFFIC)?.ok_or_else(|| self.missing("figures of traffic"))
     }
 
-    /// The intermediate representation that its objects become: of the fleet of `gateway` (`namespace/name`), or of all.
+    /// The intermediate representation that its objects become, for the Gateways of `request`.
     ///
     /// # Errors
     /// When it has no objects.
-    pub fn representation(&self, gateway: &str) -> Result<Value, Failure> {
-        let outcome = self.outcome();
-        if outcome.resources.is_empty() {
-            return Err(self.missing("objects"));
-        }
-        let key = gateway.split_once('/').map(|(namespace, name)| ObjectKey::new(namespace, name));
-        let fleet = key.and_then(|key| outcome.translation.gateway(&key));
-        representation(&outcome.translation, fleet.map(|fleet| &*fleet.ir_key))
+    pub fn representation(&self, request: &RepresentationRequest) -> Result<Value, Failure> {
+        let outcome = self.with_objects()?;
+        let fleets = self.fleets(&self.gateways(&request.gateway, &request.selector)?, std::iter::empty())?;
+        representation(&outcome.translation, Some(&fleets))
             .map(Value::Object)
             .map_err(|error| Failure::new(Exit::Undetermined, format!("it can't be written as JSON: {error}")))
     }
@@ -251,13 +290,15 @@ impl Recorded {
     /// # Errors
     /// When nobody told, or the archive is damaged.
     pub fn graph(&self, request: &GraphRequest) -> Result<Graph, Failure> {
-        let GraphRequest { targets, namespace, limit } = request;
+        let GraphRequest { targets, namespace, limit, selector } = request;
         let told: Option<Graph> = self.document(GRAPH)?;
-        let outcome = self.outcome();
-        if outcome.resources.is_empty() {
+        if self.outcome().resources.is_empty() && targets.is_empty() && namespace.is_none() && selector.is_empty() {
             return told.ok_or_else(|| self.missing("a graph"));
         }
-        let filter = self.filter(targets, namespace.as_ref(), "")?;
+        let outcome = self
+            .with_objects()
+            .map_err(|failure| failure.hint("so it has one graph of everything: ask with -A alone"))?;
+        let filter = self.filter(targets, namespace.as_ref(), selector)?;
         let sources = Sources::default();
         let facts = Facts::new(outcome, &sources, None);
         let limit = usize::try_from(*limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
@@ -273,10 +314,29 @@ impl Recorded {
         Ok(drawn)
     }
 
-    /// What would have come of applying `objects` then.
-    #[must_use]
-    pub fn preview(&self, objects: &[AnyObject]) -> Preview {
-        preview(&self.outcome().resources, objects, &self.configuration.settings, &Nameable::Everything)
+    /// What would have come of applying `objects` then. What is secret in them can't be compared, and counts as unchanged.
+    ///
+    /// # Errors
+    /// When it has no objects.
+    pub fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure> {
+        let resources = &self.with_objects()?.resources;
+        let comparable = |object: &AnyObject| {
+            let mut manifest = object.manifest().unwrap_or_default();
+            redaction::object(object.row(), &mut manifest);
+            match decode::object(object.row(), &manifest) {
+                Ok(AnyObject::Secret(secret)) => {
+                    let there = resources.secrets().get(&object.key());
+                    there.is_none_or(|there| there.data != secret.data).then(|| object.clone())
+                }
+                other => Some(other.unwrap_or_else(|_| object.clone())),
+            }
+        };
+        let compared: Vec<AnyObject> = objects.iter().filter_map(comparable).collect();
+        let mut preview = preview(resources, &compared, &self.configuration.settings, &Nameable::Everything);
+        if compared.len() < objects.len() {
+            preview.assumed.push("values of Secrets stay as they were: an archive doesn't have them".to_owned());
+        }
+        Ok(preview)
     }
 
     /// The version the agent was of.
@@ -288,4 +348,9 @@ impl Recorded {
         let text = |field: &str| document.get(field).and_then(Value::as_str).unwrap_or_default().to_owned();
         Ok(VersionResponse { version: text("version"), api_version: text("apiVersion") })
     }
+}
+
+/// The key that is written `namespace/name`.
+fn key_of(text: &str) -> ObjectKey {
+    text.split_once('/').map_or_else(|| ObjectKey::cluster(text), |(namespace, name)| ObjectKey::new(namespace, name))
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::explain::extension_kind::{EXTENSION, meant};
+use gateway_shared::explain::extension_kind::EXTENSION;
 use gateway_shared::explain::question::Question;
 use gateway_shared::explain::recording::{Missing, Recording};
 use gateway_shared::explain::report::API_VERSION;
@@ -16,7 +16,7 @@ use gateway_shared::explain::status::StatusList;
 use gateway_shared::inspect::resources::ResourceList;
 use gateway_shared::inspect::traffic::{Sample, Traffic};
 use gateway_shared::install::{CONFIG_KEY, CONFIG_MAP, SECRETS};
-use gateway_shared::proto::v1::{GraphRequest, ResourcesRequest, StatusRequest, VersionResponse};
+use gateway_shared::proto::v1::{GraphRequest, ProxiesRequest, ResourcesRequest, StatusRequest, VersionResponse};
 use gateway_shared::redaction::{self, REDACTED};
 use gateway_shared::resources::references::named_in;
 use k8s_openapi::api::core::v1::{Event, Pod};
@@ -55,6 +55,10 @@ pub fn run(asked: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     let Bundle { output, files, agent } = asked;
     if agent.from.is_some() {
         return Err(Failure::new(Exit::Usage, "--from names an archive, and `bundle` makes one"));
+    }
+    if let Some(path) = output.as_ref().filter(|path| path.exists()) {
+        return Err(Failure::new(Exit::Usage, format!("{} is there already", path.display()))
+            .hint("name another file: -o FILE"));
     }
     let at = offline::now().ok_or_else(|| Failure::new(Exit::Undetermined, "nobody knows what time it is"))?;
     let live = Live::new(agent)?;
@@ -153,11 +157,7 @@ fn of_agent(live: &Live<'_>, made: &mut Made) {
     let status = live.status(StatusRequest::default());
     if let Ok(StatusList { items, hidden, .. }) = &status {
         hidden.iter().for_each(|what| made.misses(what.clone(), "you may not read them"));
-        let objects: BTreeSet<_> = items.iter().map(|row| &row.object).collect();
-        let questions = objects.iter().map(|object| {
-            let (kind, name) = meant(&object.kind, Some(&object.name));
-            Question { kind, key: ObjectKey::new(&object.namespace, &name.unwrap_or_default()), all: true }
-        });
+        let questions = super::explain::about_each(items, true).into_iter();
         // An agent that doesn't know one type answers none of the questions beside it.
         let (others, ours): (Vec<Question>, Vec<_>) = questions.partition(|question| question.kind == EXTENSION);
         let mut reports = Vec::new();
@@ -167,10 +167,12 @@ fn of_agent(live: &Live<'_>, made: &mut Made) {
                 Err(failure) => made.misses(format!("explanations of {} objects", some.len()), failure.to_string()),
             }
         }
+        let settings = reports.iter_mut().flat_map(|report| &mut report.policies).filter_map(|it| it.settings.as_mut());
+        settings.for_each(redaction::cover);
         made.document(REPORTS, Ok(&reports));
     }
     made.document(STATUS, status.as_ref().map_err(again));
-    let proxies = live.proxies("");
+    let proxies = live.proxies(ProxiesRequest::default());
     made.document(PROXIES, proxies.as_ref().map_err(again));
     let graph = live.graph(GraphRequest::default());
     made.document(GRAPH, graph.as_ref().map_err(again));

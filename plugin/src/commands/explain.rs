@@ -4,17 +4,19 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use gateway_shared::explain;
-use gateway_shared::explain::extension_kind::typed;
+use gateway_shared::explain::extension_kind::{meant, typed};
 use gateway_shared::explain::facts::Facts;
+use gateway_shared::explain::filter::Filter;
 use gateway_shared::explain::fix::edit;
 use gateway_shared::explain::question::Question;
-use gateway_shared::explain::report::{Finding, Report, Verdict};
+use gateway_shared::explain::report::{Finding, Layer, Report, Verdict};
+use gateway_shared::explain::status::Row;
 
 use crate::args::explain::{Explain, FixHow};
 use crate::args::output::{Document, Format};
 use crate::args::selection::{Target, targets_of_any};
 use crate::client::Live;
-use crate::commands::{fix, made_for};
+use crate::commands::{fix, made_for, status};
 use crate::exit::{Exit, Failure, Outcome};
 use crate::input::{Reader, SourceFile};
 use crate::offline;
@@ -29,7 +31,7 @@ const XDS: &str = "xds";
 /// # Errors
 /// When the question can't be asked: a wrong word, files that can't be read, an agent that doesn't answer.
 pub fn run(asked: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Explain { object, namespace, all, fix, yes, files, agent, output } = asked;
+    let Explain { object, scope, all, fix, yes, files, agent, output } = asked;
     if let [word, name] = object.as_slice()
         && word == XDS
     {
@@ -39,8 +41,14 @@ pub fn run(asked: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) 
     let targets = targets_of_any(object).map_err(usage)?;
     let live = Live::unless(files, agent)?;
     let default = live.as_ref().map_or("", Live::namespace);
-    let questions = questions(targets, namespace.namespace.as_deref().unwrap_or(default), *all)?;
+    // With -A or -l the objects have to be found first.
+    let is_searched = scope.all_namespaces || !scope.selector.is_empty();
+    let named =
+        (!is_searched).then(|| questions(targets, scope.namespace.as_deref().unwrap_or(default), *all)).transpose()?;
     if let Some(live) = live {
+        let searched =
+            || found(&status::objects(object, scope, &live)?, &status::filter(object, scope, Some(&live))?, *all);
+        let questions = named.map_or_else(searched, Ok)?;
         let reports = live.explain(&questions)?;
         let files = files_of(&reports);
         match fix {
@@ -65,6 +73,13 @@ pub fn run(asked: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) 
     let offline = offline::translate(files, reader, printer)?;
     let facts = Facts::new(&offline.outcome, &offline.sources, None);
     let kinds = offline.configuration.settings.extension_kinds();
+    let questions = match named {
+        Some(named) => named,
+        None => {
+            let filter = status::filter(object, scope, None)?.among(&kinds).map_err(usage)?;
+            found(&explain::status::status(&facts, &filter).items, &filter, *all)?
+        }
+    };
     let questions = questions.into_iter().map(|question| question.among(&kinds)).collect::<Result<Vec<_>, _>>();
     let questions = questions.map_err(usage)?;
     let mut reports: Vec<Report> = questions.iter().map(|question| explain::explain(question, &facts)).collect();
@@ -92,6 +107,27 @@ pub(super) fn questions(targets: Vec<Target>, namespace: &str, all: bool) -> Res
     targets.into_iter().map(question).collect()
 }
 
+/// A question about each object of `rows`.
+pub(super) fn about_each(rows: &[Row], all: bool) -> Vec<Question> {
+    let objects: BTreeSet<_> = rows.iter().map(|row| &row.object).collect();
+    let questions = objects.into_iter().map(|object| {
+        let (kind, name) = meant(&object.kind, Some(&object.name));
+        Question { kind, key: kind.key(&object.namespace, &name.unwrap_or_default()), all }
+    });
+    questions.collect()
+}
+
+/// The same of objects that were looked for.
+fn found(rows: &[Row], filter: &Filter, all: bool) -> Result<Vec<Question>, Failure> {
+    let missing = status::missing(filter, rows.iter().map(|row| &row.object)).into_iter().next();
+    if let Some(what) = missing.or_else(|| rows.is_empty().then(|| "such object".to_owned())) {
+        return Err(
+            Failure::new(Exit::Problem, format!("there is no {what}")).hint("all there are: kubectl gateway status -A")
+        );
+    }
+    Ok(about_each(rows, all))
+}
+
 /// The files in which the objects stand that `reports` speak of, in the order in which they count.
 fn files_of(reports: &[Report]) -> Vec<PathBuf> {
     let findings = reports.iter().flat_map(|report| &report.layers).flat_map(|layer| &layer.findings);
@@ -115,7 +151,7 @@ pub(super) fn name_line(finding: &mut Finding, files: &[SourceFile]) {
 fn exit(report: &Report, live: bool) -> Exit {
     match report.verdict {
         Verdict::No => Exit::Problem,
-        Verdict::Unknown if live => Exit::Undetermined,
+        Verdict::Unknown if live && !report.layers.iter().any(Layer::is_unused) => Exit::Undetermined,
         Verdict::Unknown | Verdict::NotReached | Verdict::Yes => Exit::Fine,
     }
 }
@@ -131,9 +167,6 @@ pub(super) fn print(reports: &[Report], format: Format, printer: &mut Printer<'_
         }
         Format::Json => printer.documents(Document::Json, reports),
         Format::Yaml => printer.documents(Document::Yaml, reports),
-        Format::Name => {
-            let name = |report: &Report| format!("{}/{}\n", report.object.kind.to_lowercase(), report.object.name);
-            printer.data(&reports.iter().map(name).collect::<String>())
-        }
+        Format::Name => printer.names(reports.iter().map(|report| &report.object)),
     }
 }

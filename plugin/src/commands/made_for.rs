@@ -4,7 +4,7 @@ use gateway_shared::inspect::resources::{Held, ResourceList};
 
 use super::inspect::snapshot::resources;
 use crate::args::output::{Document, Format};
-use crate::args::selection::Namespace;
+use crate::args::selection::Scope;
 use crate::args::source::{Agent, Files};
 use crate::exit::{Exit, Failure, Outcome};
 use crate::input::Reader;
@@ -22,7 +22,7 @@ pub(super) fn run(
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
 ) -> Outcome {
-    let (mut list, exit) = resources(None, &Namespace::default(), files, agent, reader, printer)?;
+    let (mut list, exit) = resources(None, &Scope::default(), files, agent, reader, printer)?;
     list.items = list.items.into_iter().filter_map(|item| called(item, name)).collect();
     if list.items.is_empty() {
         return Err(Failure::new(Exit::Problem, format!("nothing that proxies are served is called {name}"))
@@ -32,11 +32,7 @@ pub(super) fn run(
         Format::Table | Format::Wide => printer.data(&in_words(&list, name))?,
         Format::Json => printer.document(Document::Json, &list)?,
         Format::Yaml => printer.document(Document::Yaml, &list)?,
-        Format::Name => {
-            let objects = list.items.iter().filter_map(|item| item.object.as_ref());
-            let names = objects.map(|object| format!("{}/{}\n", object.kind.to_lowercase(), object.name));
-            printer.data(&names.collect::<String>())?;
-        }
+        Format::Name => printer.names(list.items.iter().filter_map(|item| item.object.as_ref()))?,
     }
     Ok(exit)
 }
@@ -46,7 +42,11 @@ fn called(mut item: Held, name: &str) -> Option<Held> {
     if item.name == name {
         return Some(item);
     }
-    item.parts.retain(|part| part.name == name);
+    // A virtual host is called like its listener and its domain, which the names of its routes end with.
+    let domain = name
+        .strip_prefix(&item.name)
+        .filter(|rest| rest.starts_with('/') && item.resource_type == "route configuration");
+    item.parts.retain(|part| part.name == name || domain.is_some_and(|domain| part.name.ends_with(domain)));
     let object = item.parts.first()?.object.clone();
     Some(Held { object: object.or(item.object), ..item })
 }
@@ -61,6 +61,9 @@ fn in_words(list: &ResourceList, name: &str) -> String {
                     "{what}: made for {object}\n  kubectl gateway explain {} says how that does\n",
                     object.as_arguments()
                 )
+            }
+            None if resource_type == "secret" && of.matches('/').count() == 1 && !of.ends_with("-ca") => {
+                format!("{what}: the certificate of Secret {of}\n")
             }
             None => format!("{what}: made for no object alone\n"),
         }

@@ -17,6 +17,7 @@ pub mod translate;
 pub mod version;
 pub mod visual;
 pub mod wait;
+mod watch;
 
 use crate::args::{Cli, Command};
 use crate::exit::Outcome;

@@ -10,7 +10,7 @@ use gateway_shared::explain::facts::sources::{Identity, Sources, remarks};
 use gateway_shared::explain::findings::CATALOGUE;
 use gateway_shared::explain::report::{Severity, Subject};
 use gateway_shared::preview::preview;
-use gateway_shared::preview::report::{FindingState, Judged, Preview};
+use gateway_shared::preview::report::{Change, FindingState, Judged, Preview};
 use gateway_shared::resources::{Resources, decode};
 use serde_json::Value;
 
@@ -91,6 +91,11 @@ fn tell(
         Reported::Table | Reported::Wide => printer.data(&draw(&preview, &style, *output == Reported::Wide))?,
         Reported::Json => printer.document(Document::Json, &preview)?,
         Reported::Yaml => printer.document(Document::Yaml, &preview)?,
+        Reported::Name => {
+            let changed = preview.objects.iter().filter(|it| against.is_some() && it.change != Change::Unchanged);
+            let new = preview.findings.iter().filter(|it| it.state == FindingState::New && it.suppressed.is_none());
+            printer.names(changed.map(|it| &it.object).chain(new.map(|it| &it.finding.object)))?;
+        }
         Reported::Junit => printer.data(&as_tests(&preview))?,
         Reported::Sarif => printer.document(Document::Json, &sarif(&preview))?,
     }

@@ -1,41 +1,49 @@
 //! `status`: every object in one line, worst first.
 
+use std::collections::BTreeSet;
+
 use gateway_shared::explain::extension_kind::{EXTENSION, is_typed, typed};
 use gateway_shared::explain::facts::Facts;
 use gateway_shared::explain::filter::{Filter, LabelTerm};
 use gateway_shared::explain::question::Kind;
 use gateway_shared::explain::report::Subject;
-use gateway_shared::explain::status::{self, State, StatusList};
+use gateway_shared::explain::status::{self, Row, State, StatusList};
 use gateway_shared::proto::v1::{self as proto, StatusRequest};
 
+use super::watch::watch;
 use crate::args::output::{Document, Format};
-use crate::args::selection::{Target, targets_of_any};
+use crate::args::selection::{Scope, Target, targets_of_any};
 use crate::args::status::Status;
 use crate::client::{Live, target};
 use crate::exit::{Exit, Failure, Outcome};
 use crate::input::Reader;
 use crate::offline;
 use crate::render::printer::Printer;
-use crate::render::status::table;
+use crate::render::status::{beginning, continuation, news, table};
 
 /// Lists the objects that were asked for.
 ///
 /// # Errors
 /// When the question can't be asked: a wrong word, files that can't be read, an agent that doesn't answer.
 pub fn run(asked: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Status { object, namespace, all_namespaces, selector, files, agent, output } = asked;
+    let Status { object, scope, watch: goes_on, files, agent, output } = asked;
     let running = Live::unless(files, agent)?;
     let live = running.is_some();
-    // Files are all meant, whatever namespaces they speak of, unless one is asked for.
-    let everywhere = *all_namespaces || !live;
-    let namespace = match &namespace.namespace {
-        Some(namespace) => Some(namespace.clone()),
-        None if everywhere => None,
-        None => running.as_ref().map(|live| live.namespace().to_owned()),
-    };
-    let mut filter = filter(object, namespace.as_ref(), selector)?;
-    let (list, offline) = if let Some(running) = running {
-        (running.status(request(&filter, selector))?, None)
+    let mut filter = filter(object, scope, running.as_ref())?;
+    let (namespace, request) = (filter.namespace.clone(), request(&filter, scope));
+    let (style, wide) = (printer.style, *output == Format::Wide);
+    // The rows that were printed before all were known.
+    let mut shown: Option<Vec<Row>> = None;
+    let (list, offline) = if let Some(running) = &running {
+        let meanwhile = |early: StatusList| {
+            if !early.items.is_empty() && printer.data(&beginning(&early, &style, wide)).is_ok() {
+                shown = Some(early.items.into_iter().filter(Row::is_final).collect());
+            }
+        };
+        match output {
+            Format::Table | Format::Wide => (running.status_and(request.clone(), meanwhile)?, None),
+            Format::Json | Format::Yaml | Format::Name => (running.status(request.clone())?, None),
+        }
     } else {
         let offline = offline::translate(files, reader, printer)?;
         let facts = Facts::new(&offline.outcome, &offline.sources, None);
@@ -49,7 +57,11 @@ pub fn run(asked: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         let place = namespace.map_or_else(|| "anywhere".to_owned(), |namespace| format!("in namespace {namespace}"));
         printer.note(&format!("nothing found {place}"));
     }
-    print(&list, *output, printer)?;
+    print(shown.as_deref(), &list, *output, printer)?;
+    if let Some(running) = running.filter(|_| *goes_on) {
+        let show = |before: &_, now: &_, printer: &mut Printer<'_>| print_changes(before, now, *output, printer);
+        return watch(list, || running.status(request.clone()), show, printer);
+    }
     let missing = missing(&filter, list.items.iter().map(|row| &row.object));
     for missing in &missing {
         printer.note(&format!("there is no {missing}"));
@@ -70,10 +82,10 @@ pub(super) fn usage(message: String) -> Failure {
 }
 
 /// What the words and flags let through.
-pub(super) fn filter(words: &[String], namespace: Option<&String>, selector: &str) -> Result<Filter, Failure> {
+pub(super) fn filter(words: &[String], scope: &Scope, live: Option<&Live<'_>>) -> Result<Filter, Failure> {
     let mut filter = Filter {
-        namespace: namespace.cloned(),
-        labels: LabelTerm::parse_all(selector).map_err(usage)?,
+        namespace: scope.namespace_or(live.map(Live::namespace)),
+        labels: LabelTerm::parse_all(&scope.selector).map_err(usage)?,
         ..Filter::default()
     };
     for Target { kind, name } in targets_of_any(words).map_err(usage)? {
@@ -83,8 +95,19 @@ pub(super) fn filter(words: &[String], namespace: Option<&String>, selector: &st
 }
 
 /// The same, as the agent is asked.
-fn request(filter: &Filter, selector: &str) -> StatusRequest {
-    StatusRequest { targets: asked_for(filter), namespace: filter.namespace.clone(), selector: selector.to_owned() }
+fn request(filter: &Filter, scope: &Scope) -> StatusRequest {
+    StatusRequest {
+        targets: asked_for(filter),
+        namespace: filter.namespace.clone(),
+        selector: scope.selector.clone(),
+        at_once: false,
+    }
+}
+
+/// The objects of an agent that the words and flags let through.
+pub(super) fn objects(words: &[String], scope: &Scope, live: &Live<'_>) -> Result<Vec<Row>, Failure> {
+    let request = request(&filter(words, scope, Some(live))?, scope);
+    Ok(live.status(StatusRequest { at_once: true, ..request })?.items)
 }
 
 /// The objects that `filter` names, as an agent is asked about them.
@@ -115,25 +138,34 @@ pub(super) const fn exit(state: State, live: bool) -> Exit {
     match state {
         State::Broken => Exit::Problem,
         State::Unknown if live => Exit::Undetermined,
-        State::Unknown | State::Warning | State::Valid | State::Serving | State::Foreign => Exit::Fine,
+        State::Unknown | State::Warning | State::Valid | State::Serving | State::Unused | State::Foreign => Exit::Fine,
     }
 }
 
-/// Prints the list.
-fn print(list: &StatusList, format: Format, printer: &mut Printer<'_>) -> Result<(), Failure> {
-    let style = printer.style;
-    match format {
-        Format::Table | Format::Wide => printer.data(&table(list, &style, format == Format::Wide)),
-        Format::Json => printer.document(Document::Json, list),
-        Format::Yaml => printer.document(Document::Yaml, list),
-        Format::Name => {
-            let mut names: Vec<String> = list
-                .items
-                .iter()
-                .map(|row| format!("{}/{}\n", row.object.kind.to_lowercase(), row.object.name))
-                .collect();
-            names.dedup();
-            printer.data(&names.concat())
-        }
+/// Prints the list; as a table, without the rows that were `shown` already.
+fn print(shown: Option<&[Row]>, list: &StatusList, format: Format, printer: &mut Printer<'_>) -> Result<(), Failure> {
+    let (style, wide) = (printer.style, format == Format::Wide);
+    match (format, shown) {
+        (Format::Table | Format::Wide, None) => printer.data(&table(list, &style, wide)),
+        (Format::Table | Format::Wide, Some(shown)) => printer.data(&continuation(shown, list, &style, wide)),
+        (Format::Json, _) => printer.document(Document::Json, list),
+        (Format::Yaml, None) => printer.document(Document::Yaml, list),
+        (Format::Yaml, Some(_)) => printer.data("---\n").and_then(|()| printer.document(Document::Yaml, list)),
+        (Format::Name, _) => printer.names(news(shown.unwrap_or_default(), list).into_iter().map(|row| &row.object)),
     }
+}
+
+/// Prints what is otherwise `now` than `before`, if anything is.
+fn print_changes(
+    before: &StatusList,
+    now: &StatusList,
+    format: Format,
+    printer: &mut Printer<'_>,
+) -> Result<(), Failure> {
+    let objects = |list: &StatusList| list.items.iter().map(|row| row.object.to_string()).collect::<BTreeSet<_>>();
+    objects(before).difference(&objects(now)).for_each(|object| printer.note(&format!("{object} is gone")));
+    if before.items.len() == now.items.len() && news(&before.items, now).is_empty() {
+        return Ok(());
+    }
+    print(Some(&before.items), now, format, printer)
 }

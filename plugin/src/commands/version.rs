@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_shared::names::ENVOY_VERSION;
-use gateway_shared::proto::v1::VersionResponse;
+use gateway_shared::proto::v1::{ProxiesRequest, VersionResponse};
 use serde::Serialize;
 
+use crate::args::output::Format;
 use crate::args::source::Agent;
 use crate::args::version::Version as Asked;
-use crate::client::{Live, Way};
+use crate::client::{Live, Way, runs_here};
 use crate::cluster::{self, Cluster};
 use crate::exit::{Exit, Failure, Outcome};
 use crate::installation::facts::{self, Definition, EXTENSIONS, GATEWAY_API};
@@ -40,8 +41,9 @@ pub fn run(asked: &Asked, printer: &mut Printer<'_>) -> Outcome {
     let Asked { client, agent, output } = asked;
     let mut found = Found::default();
     // Where nobody is meant, nobody is missing.
-    let is_meant = agent.agent.is_some() || cluster::is_configured(&agent.connection);
-    let is_complete = *client || !is_meant || ask(agent, &mut found, printer);
+    let is_meant =
+        || agent.agent.is_some() || agent.from.is_some() || cluster::is_configured(&agent.connection) || runs_here();
+    let is_complete = *client || !is_meant() || ask(agent, &mut found, printer);
     let problems = problems(env!("CARGO_PKG_VERSION"), &found);
     let exit = match (problems.iter().all(|problem| problem.works), is_complete) {
         (false, _) => Exit::Problem,
@@ -56,8 +58,9 @@ pub fn run(asked: &Asked, printer: &mut Printer<'_>) -> Outcome {
         found,
         problems,
     };
-    match output {
-        Some(format) => printer.document(*format, &versions)?,
+    match output.document() {
+        Some(format) => printer.document(format, &versions)?,
+        None if *output == Format::Name => printer.data(&format!("v{}\n", versions.client))?,
         None => printer.data(&lines(&versions, &printer.style))?,
     }
     Ok(exit)
@@ -84,7 +87,7 @@ fn ask(agent: &Agent, found: &mut Found, printer: &mut Printer<'_>) -> bool {
     }
     let Some(VersionResponse { version, api_version }) = known("agent", live.version(), printer) else { return false };
     (found.agent, found.agent_api) = (Some(version), Some(api_version));
-    let proxies = known("Envoy", live.proxies(""), printer);
+    let proxies = known("Envoy", live.proxies(ProxiesRequest::default()), printer);
     found.proxies = proxies.map(|list| list.items.into_iter().filter_map(|proxy| proxy.envoy).collect());
     is_complete && found.proxies.is_some()
 }

@@ -88,7 +88,7 @@ const fn color(state: State) -> &'static str {
         State::Broken => "#c4241c",
         State::Warning | State::Unknown => "#8a5a00",
         State::Valid | State::Serving => "#18794e",
-        State::Foreign => "#5c636d",
+        State::Unused | State::Foreign => "#5c636d",
     }
 }
 
@@ -153,7 +153,7 @@ pub fn mermaid(graph: &Graph) -> String {
 mod tests {
     use serde_json::json;
 
-    use super::super::snapshots::{check, check_wide};
+    use super::super::snapshots::{check, check_wide, documents};
     use super::*;
 
     fn graph() -> Graph {
@@ -187,6 +187,7 @@ mod tests {
     #[test]
     fn whole_outputs() {
         check("graph", |style| tree(&graph(), style));
+        documents("graph", &graph());
         check_wide("graph-dot", |_| dot(&graph()));
         check_wide("graph-mermaid", |_| mermaid(&graph()));
     }

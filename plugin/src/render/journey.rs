@@ -90,7 +90,7 @@ fn duration(milliseconds: u64) -> String {
 mod tests {
     use gateway_shared::explain::report::Subject;
 
-    use super::super::snapshots::{check, check_wide};
+    use super::super::snapshots::{check, check_wide, documents};
     use super::*;
 
     const WRITTEN: u64 = 1_769_860_805_123;
@@ -179,6 +179,7 @@ generation 7 at 2026-01-31T12:00:05.123Z
     fn changes_stand_below_their_object() {
         check("journey", |style| journey(&of(vec![arrived(), rejected()]), style, false));
         check("journey-none", |style| journey(&of(Vec::new()), style, false));
+        documents("journey", &of(vec![arrived(), rejected()]));
         check_wide("journey-wide", |style| journey(&of(vec![arrived(), rejected()]), style, true));
     }
 }

@@ -217,7 +217,7 @@ fn of_finding(judged: &Judged, page: &mut Page<'_>) {
 }
 
 fn of_request(change: &RequestChange, page: &mut Page<'_>) {
-    let RequestChange { request, gateway, before, after } = change;
+    let RequestChange { request, made_from: _, gateway, before, after } = change;
     let mark = match (before.good, after.good) {
         (true, false) => Mark::No,
         (false, false) => Mark::Warning,
@@ -254,7 +254,7 @@ fn of_resource(resource: &ResourceChange, page: &mut Page<'_>) {
 mod tests {
     use serde_json::json;
 
-    use super::super::snapshots::{check, check_wide};
+    use super::super::snapshots::{check, check_wide, documents};
     use super::*;
 
     fn shop() -> Preview {
@@ -303,6 +303,7 @@ mod tests {
         check_wide("analyze-wide", |style| findings(&shop(), true, style, true));
         check("analyze-alone", |style| findings(&shop(), false, style, false));
         check("diff", |style| changes(&shop(), style, false));
+        documents("diff", &shop());
         check_wide("diff-wide", |style| changes(&shop(), style, true));
     }
 

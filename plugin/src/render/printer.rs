@@ -1,7 +1,9 @@
 //! The one place that writes: data to stdout, everything else to stderr.
 
+use std::collections::BTreeSet;
 use std::io::Write;
 
+use gateway_shared::explain::report::Subject;
 use serde::Serialize;
 
 use super::style::{Style, Tone};
@@ -30,6 +32,16 @@ impl<'a> Printer<'a> {
     pub fn data(&mut self, text: &str) -> Result<(), Failure> {
         self.out.write_all(text.as_bytes())?;
         Ok(self.out.flush()?)
+    }
+
+    /// Objects on stdout as `-o name` has them, each once.
+    ///
+    /// # Errors
+    /// When stdout can't be written, or its reader has gone.
+    pub fn names<'s>(&mut self, objects: impl IntoIterator<Item = &'s Subject>) -> Result<(), Failure> {
+        let mut seen = BTreeSet::new();
+        let new = objects.into_iter().filter(|it| seen.insert((&it.kind, &it.namespace, &it.name)));
+        self.data(&new.map(|it| format!("{}/{}\n", it.kind.to_lowercase(), it.name)).collect::<String>())
     }
 
     /// One document on stdout as itself, several as a list.

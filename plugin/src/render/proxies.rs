@@ -121,7 +121,7 @@ fn sum(items: &[Proxy], style: &Style) -> String {
 mod tests {
     use gateway_shared::explain::report::Subject;
 
-    use super::super::snapshots::{check, check_wide};
+    use super::super::snapshots::{check, check_wide, documents};
     use super::*;
 
     const STYLE: Style = Style { color: false, unicode: true, width: 80, table_width: None };
@@ -196,6 +196,7 @@ infra/edge  edge-1  1.39.0  agent-1  3 min  ✓ current
     #[test]
     fn they_fit_a_terminal() {
         check("proxies", |style| table(&list(), style, false));
+        documents("proxies", &list());
         check_wide("proxies-wide", |style| table(&list(), style, true));
         // One that isn't there, one that warms, and one whose Envoy is older.
         let mut others = list();

@@ -2,7 +2,11 @@
 
 use std::fmt::Write as _;
 
-use gateway_shared::explain::report::{Became, Fact, Finding, Layer, Report, Severity, Verdict};
+use gateway_shared::explain::report::{
+    Became, EffectivePolicy, Fact, Finding, Layer, Report, Severity, Subject, Verdict,
+};
+use gateway_shared::explain::words::list;
+use gateway_shared::inspect::resources::leaves;
 
 use super::style::{Mark, Style, Tone};
 use super::text::{width, wrap};
@@ -16,7 +20,7 @@ const LABEL: usize = 4;
 /// The report as text.
 #[must_use]
 pub fn report(report: &Report, style: &Style, wide: bool) -> String {
-    let Report { api_version: _, kind: _, object, verdict: _, layers, became } = report;
+    let Report { api_version: _, kind: _, object, verdict: _, layers, became, policies } = report;
     let mut text = style.paint(Tone::Strong, &object.to_string());
     let mut known = Vec::new();
     known.extend(object.generation.map(|generation| format!("generation {generation}")));
@@ -28,12 +32,42 @@ pub fn report(report: &Report, style: &Style, wide: bool) -> String {
     for one in layers {
         layer(&mut text, one, report, style, wide);
     }
+    for one in policies {
+        policy(&mut text, one, style, wide);
+    }
     if wide {
         for one in became {
             names(&mut text, one, style);
         }
     }
     text
+}
+
+/// A policy as it counts: with the names of its settings, or if `wide` with their values.
+fn policy(text: &mut String, effective: &EffectivePolicy, style: &Style, wide: bool) {
+    let EffectivePolicy { policy, covers, merged_with, overrides, settings } = effective;
+    let columns = if wide { usize::MAX } else { style.width.saturating_sub(TEXT) };
+    let called = |it: &Subject| if it.name.is_empty() { "(you may not list it)".to_owned() } else { it.key() };
+    let _ = write!(text, "\n{} {}\n", policy.kind, called(policy));
+    let mut say = |label, said: String| {
+        if !said.is_empty() {
+            labelled(text, label, &said, None, columns, style);
+        }
+    };
+    say("counts for", if wide { covers.join(", ") } else { list(covers, "and") });
+    say("merged", merged_with.iter().map(|above| format!("with {}", called(above))).collect());
+    say("overrides", list(overrides.iter().map(called), "and"));
+    let Some(settings) = settings else { return };
+    if wide {
+        for (index, (path, value)) in leaves(settings).into_iter().enumerate() {
+            say(if index == 0 { "sets" } else { "" }, format!("{path}: {value}"));
+        }
+    } else {
+        say(
+            "sets",
+            settings.as_object().into_iter().flatten().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", "),
+        );
+    }
 }
 
 /// What the object is called in one fleet.
@@ -139,7 +173,7 @@ mod tests {
     use gateway_shared::explain::findings;
     use gateway_shared::explain::report::{Layer, LayerName, Subject};
 
-    use super::super::snapshots::{check, check_wide};
+    use super::super::snapshots::{check, check_wide, documents};
     use super::*;
 
     fn subject() -> Subject {
@@ -196,6 +230,7 @@ HTTPRoute shop/checkout (generation 7)
     #[test]
     fn whole_outputs() {
         check("explain", |style| report(&rejected(), style, false));
+        documents("explain", &rejected());
         check_wide("explain-wide", |style| report(&rejected(), style, true));
     }
 

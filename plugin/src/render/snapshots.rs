@@ -25,10 +25,22 @@ pub(super) fn check(name: &str, draw: impl Fn(&Style) -> String) {
 pub(crate) fn check_wide(name: &str, draw: impl Fn(&Style) -> String) {
     let (plain, painted) = (draw(&TERMINAL), draw(&Style { color: true, ..TERMINAL }));
     assert_eq!(plain.lines().count(), painted.lines().count(), "{name} breaks elsewhere in colour:\n{painted}");
-    let both = format!("{plain}\n--- in colour\n\n{}", painted.replace('\x1b', "␛"));
+    hold(name, &format!("{plain}\n--- in colour\n\n{}", painted.replace('\x1b', "␛")));
+}
+
+/// Holds what `-o json` and `-o yaml` print of `value` to the file `snapshots/documents/NAME.txt`. They have no colour and no width.
+///
+/// # Panics
+/// When it differs.
+pub(crate) fn documents(name: &str, value: &impl serde::Serialize) {
+    let (json, yaml) = (serde_json::to_string_pretty(value).unwrap(), super::yaml::yaml(value).unwrap());
+    hold(&format!("documents/{name}"), &format!("{json}\n---\n{yaml}"));
+}
+
+fn hold(name: &str, both: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("snapshots").join(format!("{name}.txt"));
     if std::env::var_os("BLESS").is_some() {
-        std::fs::write(&path, &both).unwrap();
+        std::fs::write(&path, both).unwrap();
     }
     let written = std::fs::read_to_string(&path).unwrap_or_default();
     assert!(written == both, "{} isn't what is printed; BLESS=1 writes it:\n{both}", path.display());

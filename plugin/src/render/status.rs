@@ -1,6 +1,6 @@
 //! Many objects for people: one line each, and a line that sums them up.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use comfy_table::Cell;
 use gateway_shared::explain::report::Subject;
@@ -16,11 +16,44 @@ pub fn table(list: &StatusList, style: &Style, wide: bool) -> String {
     if items.is_empty() {
         return String::new();
     }
-    let mut header = vec!["KIND", "NAMESPACE", "NAME", "PARENT", "STATE", "WHY"];
+    rows(header("STATE", wide), items.iter().map(|row| cells(row, style, wide)), style, wide) + &sum(items, style)
+}
+
+/// The head of the table, and the rows of `list` that will stay as they are.
+#[must_use]
+pub fn beginning(list: &StatusList, style: &Style, wide: bool) -> String {
+    lines(&list.items.iter().filter(|row| row.is_final()).collect::<Vec<_>>(), list, style, wide).concat()
+}
+
+/// The rows that weren't `shown` yet, and the line under the table.
+#[must_use]
+pub fn continuation(shown: &[Row], list: &StatusList, style: &Style, wide: bool) -> String {
+    lines(&news(shown, list), list, style, wide).into_iter().skip(1).chain([sum(&list.items, style)]).collect()
+}
+
+/// The rows of `list` that say something else than those `shown`. Their words alone don't count: ages are in them.
+#[must_use]
+pub fn news<'l>(shown: &[Row], list: &'l StatusList) -> Vec<&'l Row> {
+    let gist = |Row { object, parent, state, layer, why: _, code }: &Row| {
+        (object.to_string(), object.generation, parent.clone(), *state, *layer, code.clone())
+    };
+    let shown: BTreeSet<_> = shown.iter().map(gist).collect();
+    list.items.iter().filter(|row| !shown.contains(&gist(row))).collect()
+}
+
+/// The head and `some` rows, in columns that fit all of `list` whatever state they come to be in.
+fn lines(some: &[&Row], list: &StatusList, style: &Style, wide: bool) -> Vec<String> {
+    let all = some.iter().copied().chain(&list.items).map(|row| cells(row, style, wide));
+    let table = rows(header("STATE       ", wide), all, style, wide);
+    table.split_inclusive('\n').take(1 + some.len()).map(str::to_owned).collect()
+}
+
+fn header(state: &str, wide: bool) -> Vec<&str> {
+    let mut header = vec!["KIND", "NAMESPACE", "NAME", "PARENT", state, "WHY"];
     if wide {
         header.splice(3..3, ["GENERATION", "FILE"]);
     }
-    rows(header, items.iter().map(|row| cells(row, style, wide)), style, wide) + &sum(items, style)
+    header
 }
 
 /// The cells of one row.
@@ -48,7 +81,7 @@ pub(super) const fn mark(state: State) -> Mark {
         State::Warning => Mark::Warning,
         State::Unknown => Mark::Unknown,
         State::Valid | State::Serving => Mark::Yes,
-        State::Foreign => Mark::NotReached,
+        State::Unused | State::Foreign => Mark::NotReached,
     }
 }
 
@@ -66,6 +99,7 @@ fn sum(items: &[Row], style: &Style) -> String {
         (State::Unknown, "unknown"),
         (State::Warning, "with a warning"),
         (State::Broken, "broken"),
+        (State::Unused, "unused"),
         (State::Foreign, "of other controllers"),
     ];
     let parts: Vec<String> = words
@@ -82,7 +116,7 @@ fn sum(items: &[Row], style: &Style) -> String {
 mod tests {
     use gateway_shared::explain::report::LayerName;
 
-    use super::super::snapshots::{check, check_wide};
+    use super::super::snapshots::{check, check_wide, documents};
     use super::*;
 
     const STYLE: Style = Style { color: false, unicode: true, width: 80, table_width: None };
@@ -127,6 +161,7 @@ HTTPRoute  shop       returns  infra/other           ✓ serving
     #[test]
     fn whole_outputs() {
         check("status", |style| table(&list(), style, false));
+        documents("status", &list());
         check_wide("status-wide", |style| table(&list(), style, true));
     }
 
@@ -136,5 +171,14 @@ HTTPRoute  shop       returns  infra/other           ✓ serving
         assert_eq!(text.lines().count(), 5, "{text}");
         assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
         assert!(text.contains('…'), "{text}");
+    }
+
+    #[test]
+    fn rows_that_came_early_are_not_repeated_and_share_their_columns() {
+        let mut early = list();
+        early.items[1..].iter_mut().for_each(|row| row.state = State::Unknown);
+        let (first, rest) = (beginning(&early, &STYLE, false), continuation(&early.items[..1], &list(), &STYLE, false));
+        assert_eq!(first.lines().count(), 2, "{first}");
+        assert_eq!(first + &rest, table(&list(), &STYLE, false));
     }
 }

@@ -192,7 +192,7 @@ fn line(text: &mut String, label: &str, said: &str, style: &Style) {
 mod tests {
     use serde_json::{Value, json};
 
-    use super::super::snapshots::check;
+    use super::super::snapshots::{check, documents};
     use super::*;
 
     /// A request to `shop.example.com/api/cart`, with `more` members.
@@ -242,6 +242,7 @@ mod tests {
             "cause": "the endpoint of cluster httproute/shop/cart/rule/0 takes no connection (EGX-5105)",
             "fix": [{"text": "See whether the backend listens on that address and port, and whether a firewall is between."}],
         }));
+        documents("trace", &refused);
         check("trace", |style| trace(&refused, style, false));
         let ailing = of(&json!({
             "backends": [{"name": "Service shop/web:8080", "cluster": "c", "percent": 100,

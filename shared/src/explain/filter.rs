@@ -22,8 +22,9 @@ pub struct Filter {
 impl Filter {
     /// The kinds asked for whose objects serve nothing by themselves.
     pub(in crate::explain) fn used(&self) -> impl Iterator<Item = ObjectKind> {
-        let kinds = self.objects.iter().filter_map(|(kind, _)| match kind {
-            Kind::Used(kind) => Some(*kind),
+        let unasked = Kind::every().filter(|kind| self.objects.is_empty() && kind.is_listed());
+        let kinds = self.objects.iter().map(|(kind, _)| *kind).chain(unasked).filter_map(|kind| match kind {
+            Kind::Used(kind) => Some(kind),
             _ => None,
         });
         kinds.collect::<BTreeSet<_>>().into_iter()
@@ -73,7 +74,7 @@ pub enum LabelTerm {
 
 impl LabelTerm {
     /// Whether labels fit the term.
-    fn fits(&self, labels: &crate::api::kubernetes::labels::Labels) -> bool {
+    pub(in crate::explain) fn fits(&self, labels: &crate::api::kubernetes::labels::Labels) -> bool {
         match self {
             Self::Equals(key, value) => labels.get(key) == Some(value.as_str()),
             Self::Differs(key, value) => labels.get(key) != Some(value.as_str()),

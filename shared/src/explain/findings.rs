@@ -280,6 +280,10 @@ catalogue! {
         "A change of the bootstrap, or a patch of one of the fleet's objects, can't be done. In a cluster the fleet stays as it is, and a \
          new Gateway gets none; an Envoy on this host runs with the default bootstrap.",
         "Correct or remove the field that is named; `translate --to infra` shows what comes of it.";
+    STATUS_STALE = 6104, Warning, "The status in the cluster is missing or stale",
+        "What is served follows the object, but its `status` is about an earlier generation, or isn't there. Whoever waits for it, \
+         `kubectl wait` or a pipeline, waits in vain.",
+        "Statuses are written by the agent that leads: `kubectl gateway check` says whether one does, and its log why it can't write.";
     NO_SUCH_OBJECT = 9101, Error, "There is no such object",
         "Nothing that was read, or that the agent knows, has this kind, namespace and name.",
         "Check kind, namespace (-n) and name; `status -A` lists what there is.";

@@ -23,7 +23,7 @@ pub mod words;
 
 use facts::Facts;
 use question::{Kind, Question};
-use report::{Became, Report};
+use report::{Became, Layer, Report};
 
 use crate::api::kubernetes::metadata::ObjectKey;
 use crate::gatewayapi::decision::ParentDecision;
@@ -34,16 +34,25 @@ use crate::gatewayapi::engine::assembly::RouteId;
 pub fn explain(question: &Question, facts: &Facts<'_>) -> Report {
     let Question { kind, key, all } = question;
     let key = &resolve(facts, *kind, key);
-    let subject = facts.subject_of(*kind, key);
+    Report {
+        became: became(facts, *kind, key),
+        policies: subjects::effective_policies::of(facts, *kind, key),
+        ..Report::new(facts.subject_of(*kind, key), layers(facts, *kind, key), *all)
+    }
+}
+
+/// All five layers of an object.
+#[must_use]
+pub fn layers(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> Vec<Layer> {
+    let subject = facts.subject_of(kind, key);
     let layers = match kind {
-        Kind::Used(kind) => subjects::used::layers(facts, *kind, key),
-        kind => subjects::layers(facts, *kind, key),
+        Kind::Used(kind) => subjects::used::layers(facts, kind, key),
+        kind => subjects::layers(facts, kind, key),
     };
-    let layers = match layers {
-        Some(layers) => facts::sources::needing(facts, &subject, facts::sources::remarked(facts, &subject, layers)),
-        None => subjects::missing::layers(facts, *kind, &subject),
-    };
-    Report { became: became(facts, *kind, key), ..Report::new(subject, layers, *all) }
+    match layers {
+        Some(layers) => subjects::at_the_source(facts, &subject, layers),
+        None => subjects::missing::layers(facts, kind, &subject),
+    }
 }
 
 /// What a Route became, by the names that Envoy has for it.

@@ -7,12 +7,14 @@ use serde::{Deserialize, Serialize};
 use super::facts::Facts;
 use super::facts::evidence::{Delivery, Held, InfraFacts, Known, ProxyFacts, Rejection};
 use super::facts::provenance::origin;
+use super::filter::LabelTerm;
 use super::layers::delivery;
 use super::layers::nack::{self, Culprit};
 use super::report::{API_VERSION, Subject};
 use super::words::{age, count};
 use crate::api::kubernetes::metadata::{Object as _, ObjectKey};
-use crate::names::ENVOY_VERSION;
+use crate::names::{ENVOY_VERSION, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
+use crate::resources::Resources;
 use crate::xds::plain_name;
 use crate::xds::table::{ResourceType, Table};
 
@@ -112,7 +114,7 @@ pub struct ServedType {
 #[must_use]
 pub fn proxies(facts: &Facts<'_>, asked: &[Arc<str>]) -> ProxyList {
     let mut items = Vec::new();
-    for (ir_key, gateways) in fleets(facts, None).into_iter().filter(|(ir_key, _)| asked.contains(ir_key)) {
+    for (ir_key, gateways) in fleets(facts).into_iter().filter(|(ir_key, _)| asked.contains(ir_key)) {
         let gateways: Vec<String> = gateways.iter().map(ToString::to_string).collect();
         let start = items.len();
         match (delivery::proxies(facts, &ir_key), facts.table(&ir_key)) {
@@ -130,14 +132,62 @@ pub fn proxies(facts: &Facts<'_>, asked: &[Arc<str>]) -> ProxyList {
     ProxyList { api_version: API_VERSION.to_owned(), kind: "ProxyList".to_owned(), items, hidden: Vec::new() }
 }
 
-/// The fleets that serve `gateway`, or all, with their Gateways.
+/// All fleets, with their Gateways.
 #[must_use]
-pub fn fleets(facts: &Facts<'_>, gateway: Option<&ObjectKey>) -> Vec<(Arc<str>, Vec<ObjectKey>)> {
+pub fn fleets(facts: &Facts<'_>) -> Vec<(Arc<str>, Vec<ObjectKey>)> {
     let all = facts.outcome.translation.fleets.values().map(|fleet| {
         let gateways: Vec<ObjectKey> = fleet.gateways.iter().map(|context| context.gateway.key()).collect();
         (Arc::clone(&fleet.ir_key), gateways)
     });
-    all.filter(|(_, gateways)| gateway.is_none_or(|wanted| gateways.contains(wanted))).collect()
+    all.collect()
+}
+
+/// The Gateways that a question about proxies is about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Gateways {
+    /// What is empty in it may be anything.
+    key: ObjectKey,
+    labels: Vec<LabelTerm>,
+}
+
+impl Gateways {
+    /// Those that `gateway` names (`namespace/name`, `namespace/`, or nothing for all) and whose labels fit `selector`.
+    ///
+    /// # Errors
+    /// What of the selector can't be read.
+    pub fn read(gateway: &str, selector: &str) -> Result<Self, String> {
+        let (namespace, name) = gateway.split_once('/').unwrap_or_default();
+        Ok(Self { key: ObjectKey::new(namespace, name), labels: LabelTerm::parse_all(selector)? })
+    }
+
+    /// The one that is asked for by name.
+    #[must_use]
+    pub fn named(&self) -> Option<&ObjectKey> {
+        Some(&self.key).filter(|key| !key.name.is_empty())
+    }
+
+    /// Whether one is among them. Beside its own labels it has those by which its proxies name it.
+    #[must_use]
+    pub fn has(&self, key: &ObjectKey, resources: &Resources) -> bool {
+        let gateway = resources.gateways().get(key);
+        let own = gateway
+            .into_iter()
+            .flat_map(|it| it.metadata.labels.iter().chain([(OWNING_GATEWAY_CLASS, &*it.spec.gateway_class_name)]));
+        let labels =
+            own.chain([(OWNING_GATEWAY_NAMESPACE, &*key.namespace), (OWNING_GATEWAY_NAME, &*key.name)]).collect();
+        let fits = |wanted: &str, found: &str| wanted.is_empty() || wanted == found;
+        fits(&self.key.namespace, &key.namespace)
+            && fits(&self.key.name, &key.name)
+            && self.labels.iter().all(|term| term.fits(&labels))
+    }
+
+    /// The fleets that serve them, with all their Gateways.
+    #[must_use]
+    pub fn fleets(&self, facts: &Facts<'_>) -> Vec<(Arc<str>, Vec<ObjectKey>)> {
+        let mut fleets = fleets(facts);
+        fleets.retain(|(_, gateways)| gateways.iter().any(|key| self.has(key, &facts.outcome.resources)));
+        fleets
+    }
 }
 
 fn nobody(gateways: &[String], state: ProxyState, why: String) -> Proxy {
@@ -179,11 +229,15 @@ fn one(facts: &Facts<'_>, ir_key: &str, gateways: &[String], proxy: &ProxyFacts,
     let types: Vec<ServedType> = kinds.map(|kind| served(facts, ir_key, kind, proxy, table)).collect();
     let worst = types.iter().min_by_key(|it| it.state).filter(|it| it.state != ProxyState::Current);
     let skew = envoy.as_ref().filter(|version| !is_made_for(version));
-    let why = match (worst, skew, admin) {
-        (Some(worst), ..) => format!("{}: {}", worst.name, worst.why),
-        (None, Some(version), _) => format!("Envoy {version} is served what is made for {ENVOY_VERSION}"),
-        (None, None, Some(Known::Unknown(why))) => format!("whether it uses all of it isn't known: {why}"),
-        (None, None, _) => String::new(),
+    let (state, why) = match (worst, admin, skew) {
+        (Some(worst), ..) => (worst.state, format!("{}: {}", worst.name, worst.why)),
+        (None, Some(Known::Unknown(why)), _) => {
+            (ProxyState::Unknown, format!("whether it uses all of it isn't known: {why}"))
+        }
+        (None, _, Some(version)) => {
+            (ProxyState::Current, format!("Envoy {version} is served what is made for {ENVOY_VERSION}"))
+        }
+        (None, _, None) => (ProxyState::Current, String::new()),
     };
     Proxy {
         gateways: gateways.to_vec(),
@@ -191,7 +245,7 @@ fn one(facts: &Facts<'_>, ir_key: &str, gateways: &[String], proxy: &ProxyFacts,
         envoy: envoy.clone(),
         agent: agent.clone(),
         connected_seconds: *connected_seconds,
-        state: worst.map_or(ProxyState::Current, |worst| worst.state),
+        state,
         why,
         types,
     }
@@ -367,6 +421,7 @@ mod tests {
         let warm = ProxyFacts { admin: Some(Known::Is(AdminFacts::default())), ..cold.clone() };
         assert_eq!((proxy(&warm, &table).state, proxy(&warm, &table).why.as_str()), (ProxyState::Current, ""));
         let silent = ProxyFacts { admin: Some(Known::unknown("it gave no answer")), ..cold };
+        assert_eq!(proxy(&silent, &table).state, ProxyState::Unknown);
         assert_eq!(proxy(&silent, &table).why, "whether it uses all of it isn't known: it gave no answer");
 
         let because = format!("cluster {cart} is not acknowledged yet");

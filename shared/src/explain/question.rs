@@ -16,14 +16,15 @@ pub enum Kind {
     ListenerSet,
     /// A route.
     Route(RouteKind),
-    /// A kind that isn't built yet.
+    /// A policy, or a kind of an extension server.
     Written(WrittenKind),
     /// One of [`USED`].
     Used(ObjectKind),
 }
 
-/// The kinds whose objects serve nothing by themselves. They are told of when they are asked about: a cluster has thousands.
-const USED: [ObjectKind; 8] = [
+/// The kinds whose objects serve nothing by themselves.
+const USED: [ObjectKind; 9] = [
+    ObjectKind::ReferenceGrant,
     ObjectKind::EnvoyProxy,
     ObjectKind::Backend,
     ObjectKind::HttpRouteFilter,
@@ -35,7 +36,7 @@ const USED: [ObjectKind; 8] = [
 ];
 
 impl Kind {
-    /// Every kind that is listed unasked, in order.
+    /// Every kind that serves or says how others do, in order.
     pub fn all() -> impl Iterator<Item = Self> {
         let routes = RouteKind::ALL.into_iter().map(Self::Route);
         let written = WrittenKind::ALL.iter().copied().map(Self::Written);
@@ -45,6 +46,12 @@ impl Kind {
     /// Every kind that can be asked about, in order.
     pub fn every() -> impl Iterator<Item = Self> {
         Self::all().chain(USED.into_iter().map(Self::Used))
+    }
+
+    /// Whether lists have its objects unasked: those of Kubernetes' own kinds are thousands, and most are about something else.
+    #[must_use]
+    pub fn is_listed(self) -> bool {
+        !matches!(self, Self::Used(_)) || self.group().starts_with("gateway.")
     }
 
     /// What objects of `kind` are asked about as.

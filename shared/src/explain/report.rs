@@ -28,6 +28,26 @@ pub struct Report {
     /// What it became, by name, in each fleet that serves it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub became: Vec<Became>,
+    /// The policies that count for it; of a policy, where it counts and what counts in its place.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub policies: Vec<EffectivePolicy>,
+}
+
+/// A policy as it counts somewhere (GEP-713, "effective policy"). One that who asks may not list has no name here.
+#[apply(serde_object!)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct EffectivePolicy {
+    /// The policy.
+    pub policy: Subject,
+    /// What it counts for in this way: rules, listeners or Routes.
+    pub covers: Vec<String>,
+    /// The one above it that it is merged with.
+    pub merged_with: Option<Subject>,
+    /// Those above it that don't count there.
+    pub overrides: Vec<Subject>,
+    /// What it comes to, merged and without its targets; absent where who asks may not read that.
+    pub settings: Option<serde_json::Value>,
 }
 
 /// What an object became in one fleet, by the names it has in the IR and in Envoy.
@@ -117,7 +137,16 @@ pub struct Layer {
     pub findings: Vec<Finding>,
 }
 
+/// What is said of an object that nothing refers to.
+pub(super) const UNUSED: &str = "nothing that is served here refers to it";
+
 impl Layer {
+    /// Whether it says that nothing refers to its object.
+    #[must_use]
+    pub fn is_unused(&self) -> bool {
+        self.summary == UNUSED
+    }
+
     /// A layer where all is well.
     #[must_use]
     pub fn yes(name: LayerName, summary: impl Into<String>) -> Self {
@@ -234,6 +263,7 @@ impl Report {
             verdict,
             layers,
             became: Vec::new(),
+            policies: Vec::new(),
         }
     }
 

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::extension_kind::{EXTENSION, is_typed};
-use super::facts::sources::{self, broken, named};
+use super::facts::sources::{broken, named};
 use super::facts::{Facts, NO_AGENT};
 use super::filter::Filter;
 use super::findings as catalogue;
 use super::question::Kind;
 use super::report::{API_VERSION, Layer, LayerName, Severity, Subject, Verdict};
-use super::subjects::{gateway, gateway_class, listener_set, route, used, written};
+use super::subjects::{at_the_source, gateway, gateway_class, listener_set, route, used, written};
 use crate::api::gateway_api::references::ParentReference;
 use crate::api::kubernetes::metadata::{Object as _, ObjectKey, ObjectMeta};
 use crate::api::written::{Written, WrittenKind};
@@ -70,6 +70,8 @@ pub enum State {
     Valid,
     /// Every layer is well.
     Serving,
+    /// Nothing refers to it, so it does neither good nor harm.
+    Unused,
     /// It is none of ours: its class belongs to another controller, and only that one knows.
     Foreign,
 }
@@ -83,7 +85,7 @@ impl State {
             Self::Warning => "‼",
             Self::Unknown => "?",
             Self::Valid | Self::Serving => "✓",
-            Self::Foreign => "·",
+            Self::Unused | Self::Foreign => "·",
         }
     }
 
@@ -96,6 +98,7 @@ impl State {
             Self::Unknown => "unknown",
             Self::Valid => "valid",
             Self::Serving => "serving",
+            Self::Unused => "unused",
             Self::Foreign => "foreign",
         }
     }
@@ -105,10 +108,18 @@ impl State {
     pub const fn word(self, layer: Option<LayerName>) -> &'static str {
         match (self, layer) {
             (Self::Foreign, _) => "not ours",
-            (Self::Valid, _) => "valid",
+            (Self::Valid | Self::Unused, _) => self.name(),
             (_, Some(layer)) => layer.label(),
             (_, None) => self.name(),
         }
+    }
+}
+
+impl Row {
+    /// Whether nothing that proxies could say would change it. Such rows come first.
+    #[must_use]
+    pub fn is_final(&self) -> bool {
+        self.state == State::Broken && self.layer <= Some(LayerName::Ir)
     }
 }
 
@@ -142,7 +153,7 @@ impl StatusList {
 pub fn status(facts: &Facts<'_>, filter: &Filter) -> StatusList {
     let mut items = Vec::new();
     let row = |subject: Subject, parent, layers| {
-        let layers = sources::needing(facts, &subject, sources::remarked(facts, &subject, layers));
+        let layers = at_the_source(facts, &subject, layers);
         row(subject, parent, &layers)
     };
     let resources = &facts.outcome.resources;
@@ -201,14 +212,17 @@ pub fn status(facts: &Facts<'_>, filter: &Filter) -> StatusList {
 /// A row for each object in the agent's files that can't be read and isn't known from before. Who asks files is told of their
 /// faults anyway.
 fn unread(facts: &Facts<'_>, filter: &Filter) -> Vec<Row> {
-    if facts.live.is_none() || !filter.objects.is_empty() || !filter.labels.is_empty() {
+    if facts.live.is_none() || !filter.labels.is_empty() {
         return Vec::new();
     }
     let row = |fault: &Remark| {
         let object = named(fault);
         let Subject { kind, namespace, name, generation: _, origin: _ } = &object;
         let is_known = facts.outcome.resources.get(kind, &ObjectKey::new(namespace, name)).is_some();
-        let is_meant = filter.namespace.as_ref().is_none_or(|wanted| namespace.is_empty() || wanted == namespace);
+        let is_it =
+            |(of, called): &(Kind, Option<String>)| of.kind() == kind && called.as_ref().is_none_or(|it| it == name);
+        let is_meant = filter.namespace.as_ref().is_none_or(|wanted| namespace.is_empty() || wanted == namespace)
+            && (filter.objects.is_empty() || filter.objects.iter().any(is_it));
         let layer = Layer::no(LayerName::Attachment, format!("it isn't used: {fault}"), vec![broken(fault, &object)]);
         (!is_known && is_meant).then(|| row(object, String::new(), &[layer]))
     };
@@ -238,6 +252,8 @@ pub(super) fn row(object: Subject, parent: String, layers: &[Layer]) -> Row {
         (if is_foreign { State::Foreign } else { State::Broken }, Some(layer))
     } else if let Some(layer) = layers.iter().find(|layer| layer.has_warning()) {
         (State::Warning, Some(layer))
+    } else if let Some(layer) = layers.first().filter(|layer| layer.is_unused()) {
+        (State::Unused, Some(layer))
     } else if let Some(layer) = first(Verdict::Unknown) {
         let only_files = layer.summary.ends_with(NO_AGENT);
         (if only_files { State::Valid } else { State::Unknown }, Some(layer))

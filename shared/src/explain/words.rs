@@ -12,7 +12,8 @@ pub fn proxies(number: usize) -> String {
 }
 
 /// `a`, `a and b`, `a, b and c`; the tail of a long list is only counted.
-pub(crate) fn list<S: AsRef<str>>(items: impl IntoIterator<Item = S>, word: &str) -> String {
+#[must_use]
+pub fn list<S: AsRef<str>>(items: impl IntoIterator<Item = S>, word: &str) -> String {
     const SHOWN: usize = 4;
     let items: Vec<S> = items.into_iter().collect();
     let mut shown: Vec<String> = items.iter().take(SHOWN).map(|item| item.as_ref().to_owned()).collect();

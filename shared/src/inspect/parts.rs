@@ -125,9 +125,15 @@ fn of_cluster(cluster: &Cluster) -> Part {
             Ok(DiscoveryType::StrictDns | DiscoveryType::LogicalDns) => "endpoints by DNS",
             _ => "fixed endpoints",
         },
+        _ if cluster.load_assignment.is_some() => "endpoints by DNS",
         _ => "endpoints found by the request",
     };
-    let balanced = cluster.lb_policy().as_str_name().to_lowercase().replace('_', " ");
+    // Where there is such a policy, Envoy doesn't look at `lb_policy`.
+    let policy =
+        cluster.load_balancing_policy.as_ref().and_then(|it| it.policies.first()?.typed_extension_config.as_ref());
+    let balanced =
+        policy.and_then(|policy| policy.name.rsplit('.').next()).unwrap_or(cluster.lb_policy().as_str_name());
+    let balanced = balanced.to_lowercase().replace('_', " ");
     let known = cluster.load_assignment.as_ref().map(of_endpoints).unwrap_or_default();
     let mut leads_to: Vec<String> = known.into_iter().flat_map(|part| part.leads_to).collect();
     leads_to.dedup();

@@ -1,17 +1,21 @@
 //! The intermediate representation of fleets as one document: what `translate --to ir` and `ir` print.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde_json::{Map, Value};
 
 use crate::gatewayapi::translate::Translation;
 
-/// The representation of the fleet `ir_key`, or of all, by IR key below `xdsIR` and `infraIR`. Private keys are in it.
+/// The representation of these `fleets`, or of all, by IR key below `xdsIR` and `infraIR`. Private keys are in it.
 ///
 /// # Errors
 /// When it can't be written as JSON.
-pub fn representation(translation: &Translation, ir_key: Option<&str>) -> serde_json::Result<Map<String, Value>> {
-    let is_meant = |key: &str| ir_key.is_none_or(|wanted| wanted == key);
+pub fn representation(
+    translation: &Translation,
+    fleets: Option<&[Arc<str>]>,
+) -> serde_json::Result<Map<String, Value>> {
+    let is_meant = |key: &Arc<str>| fleets.is_none_or(|wanted| wanted.contains(key));
     let xds: BTreeMap<_, _> = translation.xds.iter().filter(|(key, _)| is_meant(key)).collect();
     let infra: BTreeMap<_, _> = translation.infra().filter(|(key, _)| is_meant(key)).collect();
     let mut document = Map::new();

@@ -11,12 +11,16 @@ use crate::api::kubernetes::metadata::ObjectKey;
 use crate::explain::facts::Facts;
 use crate::explain::facts::provenance::origin;
 use crate::explain::report::{API_VERSION, Subject};
+use crate::redaction;
 use crate::xds::message::json::to_json;
 use crate::xds::plain_name;
 use crate::xds::table::{Resource, ResourceType, Table};
 
 /// How many differences are told of one resource.
 const DIFFERENCES: usize = 20;
+
+/// What Envoy shows for a sensitive field: as text, and as bytes.
+const KEPT_BY_ENVOY: [&str; 2] = ["[redacted]", "W3JlZGFjdGVkXQ=="];
 
 /// Resources of some fleets.
 #[apply(serde_object!)]
@@ -122,7 +126,10 @@ pub struct Had {
 impl ResourceList {
     /// A list of these.
     #[must_use]
-    pub fn new(items: Vec<Held>, unknown: Vec<Silent>) -> Self {
+    pub fn new(items: Vec<Held>, mut unknown: Vec<Silent>) -> Self {
+        // Who doesn't answer about one type doesn't about the others.
+        unknown.sort();
+        unknown.dedup();
         let (api_version, kind) = (API_VERSION.to_owned(), "ResourceList".to_owned());
         Self { api_version, kind, items, unknown, hidden: Vec::new() }
     }
@@ -179,6 +186,10 @@ fn one(facts: &Facts<'_>, ir_key: &str, table: &Table, kind: ResourceType, had: 
     let wanted = table.of(kind).get(name);
     let mut differences = Vec::new();
     let state = match (wanted, content) {
+        // Envoy finds those of some clusters by itself.
+        (None, _) if kind == ResourceType::Endpoints && table.of(ResourceType::Cluster).get(name).is_some() => {
+            HeldState::Current
+        }
         (None, _) => HeldState::Left,
         (Some(_), _) if *warming => HeldState::Warming,
         // Keys are no part of an answer, so that they differ is told by the version alone.
@@ -246,8 +257,19 @@ fn gateway(facts: &Facts<'_>, name: &str) -> Option<Subject> {
 
 /// The fields in which two resources differ, of which one may have been written otherwise.
 fn differing(kind: ResourceType, wanted: &Resource, actual: &Resource) -> Vec<Difference> {
-    let fields = |resource: &Resource| to_json(kind, resource).map(|json| leaves(&json)).unwrap_or_default();
-    compared(&fields(wanted), &fields(actual))
+    let fields = |resource: &Resource| {
+        let mut document = to_json(kind, resource).unwrap_or_default();
+        redaction::translated(&mut document);
+        leaves(&document)
+    };
+    let (mut wanted, actual) = (fields(wanted), fields(actual));
+    // What Envoy keeps to itself can't be compared, and isn't shown from our side either.
+    for (path, value) in &mut wanted {
+        if let Some(kept) = actual.get(path).filter(|actual| KEPT_BY_ENVOY.contains(&actual.as_str())) {
+            value.clone_from(kept);
+        }
+    }
+    compared(&wanted, &actual)
 }
 
 fn differing_parts(wanted: &[Part], actual: &[Part]) -> Vec<Difference> {

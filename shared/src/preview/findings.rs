@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use super::report::{FindingState, Judged, SUPPRESS, Suppression, sort};
 use crate::api::kubernetes::metadata::ObjectKey;
-use crate::explain::explain;
 use crate::explain::facts::{Facts, concern};
 use crate::explain::filter::Filter;
-use crate::explain::question::Question;
+use crate::explain::layers;
+use crate::explain::question::Kind;
 use crate::explain::report::{Finding, Severity};
 
 /// What makes two findings the same: code, object, field and cause.
@@ -33,8 +33,9 @@ pub(super) fn judged(was: &Facts<'_>, will: &Facts<'_>) -> Vec<Judged> {
 /// What is wrong with any object that can be asked about.
 fn all(facts: &Facts<'_>) -> BTreeMap<Identity, Finding> {
     let objects = concern::objects(facts, &Filter::default()).into_iter();
-    let reports = objects.map(|(kind, key)| explain(&Question { kind, key, all: true }, facts));
-    let findings = reports.flat_map(|report| report.layers).flat_map(|layer| layer.findings);
+    // What is wrong with one that others use is found at these.
+    let objects = objects.filter(|(kind, _)| !matches!(kind, Kind::Used(_)));
+    let findings = objects.flat_map(|(kind, key)| layers(facts, kind, &key)).flat_map(|layer| layer.findings);
     let of_interest = findings.filter(|finding| finding.severity != Severity::Info);
     of_interest.map(|finding| (identity(&finding), finding)).collect()
 }

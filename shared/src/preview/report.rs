@@ -162,6 +162,8 @@ pub struct ResourceChange {
 pub struct RequestChange {
     /// The request.
     pub request: Request,
+    /// The Route whose match it is made from; absent where who asks may not get that, and isn't told the request.
+    pub made_from: Option<Subject>,
     /// The Gateway it is sent to.
     pub gateway: Subject,
     /// What comes of it now.

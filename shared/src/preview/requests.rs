@@ -7,6 +7,7 @@ use super::report::{Ending, RequestChange};
 use crate::api::gateway_api::gateway::listener::ProtocolType;
 use crate::api::kubernetes::metadata::ObjectKey;
 use crate::explain::facts::Facts;
+use crate::explain::report::Subject;
 use crate::gatewayapi::decision::{ParentOutcome, RouteFragment};
 use crate::ir::route::http::HttpRoute;
 use crate::ir::route::string_match::StringMatch;
@@ -47,17 +48,23 @@ pub(super) fn changes(was: &Facts<'_>, will: &Facts<'_>) -> (Vec<RequestChange>,
     };
     after.routes.values().filter(|route| is_on_changed(route)).for_each(|route| probes.of(will, route));
     let Probes { found, seen: _, untried } = probes;
-    let tried = found.into_iter().filter_map(|(gateway, request)| tried(was, will, &gateway, request));
+    let tried = found.into_iter().filter_map(|(gateway, request, route)| tried(was, will, &gateway, request, route));
     (tried.collect(), untried)
 }
 
 /// What would come of one request, where that is something else than now.
-fn tried(was: &Facts<'_>, will: &Facts<'_>, gateway: &ObjectKey, request: Request) -> Option<RequestChange> {
+fn tried(
+    was: &Facts<'_>,
+    will: &Facts<'_>,
+    gateway: &ObjectKey,
+    request: Request,
+    route: Subject,
+) -> Option<RequestChange> {
     let follow = |facts: &Facts<'_>| trace(facts, &request, Some(gateway)).ok();
     let (older, newer) = (follow(was)?, follow(will)?);
     let (before, after) = (Ending::of(&older, &newer), Ending::of(&newer, &older));
     let gateway = will.subject("Gateway", gateway);
-    (before != after).then_some(RequestChange { request, gateway, before, after })
+    (before != after).then_some(RequestChange { request, made_from: Some(route), gateway, before, after })
 }
 
 impl Ending {
@@ -66,7 +73,7 @@ impl Ending {
         let winner = trace.winner();
         let route = winner.and_then(|route| route.object.clone()).map(|route| {
             // It is the same Route in every generation.
-            crate::explain::report::Subject { generation: None, ..route }
+            Subject { generation: None, ..route }
         });
         let known = way(other);
         let differs = way(trace).into_iter().filter(|step| !known.contains(step)).collect();
@@ -86,7 +93,7 @@ fn way(trace: &Trace) -> Vec<String> {
 /// The requests to try.
 #[derive(Default)]
 struct Probes {
-    found: Vec<(ObjectKey, Request)>,
+    found: Vec<(ObjectKey, Request, Subject)>,
     seen: BTreeSet<String>,
     untried: usize,
 }
@@ -94,6 +101,7 @@ struct Probes {
 impl Probes {
     /// Adds one request for each match of `route`, as `facts` have it.
     fn of(&mut self, facts: &Facts<'_>, route: &RouteFragment) {
+        let subject = facts.subject(route.kind.kind(), &route.key);
         for parent in &route.parents {
             let ParentOutcome::Ours { gateway, .. } = &parent.outcome else { continue };
             let Some(context) = facts.outcome.translation.gateway(gateway) else { continue };
@@ -102,7 +110,7 @@ impl Probes {
                 let scheme = if protocol == Some(&ProtocolType::Https) { "https" } else { "http" };
                 for route in routes {
                     match probe(route, scheme, listener.port) {
-                        Some(request) => self.add(gateway, request),
+                        Some(request) => self.add(gateway, request, &subject),
                         None => self.untried = self.untried.saturating_add(1),
                     }
                 }
@@ -110,12 +118,12 @@ impl Probes {
         }
     }
 
-    fn add(&mut self, gateway: &ObjectKey, request: Request) {
+    fn add(&mut self, gateway: &ObjectKey, request: Request, route: &Subject) {
         if !self.seen.insert(format!("{gateway} {request} {:?}", request.headers)) {
             return;
         }
         if self.found.len() < MOST {
-            self.found.push((gateway.clone(), request));
+            self.found.push((gateway.clone(), request, route.clone()));
         } else {
             self.untried = self.untried.saturating_add(1);
         }

@@ -3,16 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use serde_json::Value;
-
 use super::report::{Change, Field, ResourceChange};
 use crate::install::changes;
 use crate::pipeline::Outcome;
+use crate::redaction;
 use crate::xds::message::json::to_json;
 use crate::xds::table::{Change as Difference, Resource, ResourceType, Table};
-
-/// Fields of Envoy's messages that hold passwords, keys and tokens. Two values of them are compared as one.
-const SECRET: [&str; 6] = ["users", "credentials", "privateKey", "password", "genericSecret", "sessionTicketKeys"];
 
 /// The resources that differ, by fleet.
 pub(super) fn changes(was: &Outcome, will: &Outcome) -> Vec<ResourceChange> {
@@ -45,21 +41,8 @@ fn fields(kind: ResourceType, older: &Resource, newer: &Resource) -> Vec<Field> 
     }
     let shown = |resource| {
         let mut document = to_json(kind, resource).unwrap_or_default();
-        cover(&mut document);
+        redaction::translated(&mut document);
         document
     };
     changes::changes(&shown(older), &shown(newer)).into_iter().map(Field::from).collect()
-}
-
-/// Takes out what is secret.
-fn cover(value: &mut Value) {
-    match value {
-        Value::Object(fields) => {
-            for (name, value) in fields {
-                if SECRET.contains(&name.as_str()) { *value = Value::Null } else { cover(value) }
-            }
-        }
-        Value::Array(items) => items.iter_mut().for_each(cover),
-        _ => {}
-    }
 }

@@ -3,9 +3,12 @@
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
+use gateway_tests::client::get;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
 
 use crate::access::user_of;
-use crate::cluster::{Cluster, PATIENCE, eventually};
+use crate::cluster::{Cluster, PATIENCE, eventually, route};
+use crate::kubectl::Kubectl;
 
 /// A command, what an administrator is told among other things, and whether a user of the namespace may ask it.
 const COMMANDS: &[(&str, &str, bool)] = &[
@@ -76,6 +79,77 @@ pub(crate) async fn every_command(cluster: Arc<Cluster>) -> anyhow::Result<()> {
         let said = cluster.kubectl.say(&words).await?;
         ensure!(said.out.contains(told), "{command} of the archive says {}: {}{}", said.code, said.out, said.err);
     }
+    let theirs = folder.path().join("theirs.tar.gz").display().to_string();
+    user.run(&["gateway", "bundle", "-n", mine, "-o", &theirs]).await?;
+    let said = user.say(&["gateway", "status", "-A", "--from", &theirs]).await?;
+    ensure!(said.out.contains(mine) && !said.out.contains(other), "their archive has {}{}", said.out, said.err);
+    for (who, sees_all) in [(&cluster.kubectl, true), (&user, false)] {
+        let page = first_page(who).await?;
+        ensure!(page.contains(mine) && page.contains(other) == sees_all, "it is for who sees all: {sees_all}: {page}");
+    }
+    previews(&cluster, &user, mine).await?;
+    stale_status(&cluster, &user, mine).await?;
     cluster.forget(mine).await?;
     cluster.forget(other).await
+}
+
+/// What `dashboard` shows `who` first.
+async fn first_page(who: &Kubectl) -> anyhow::Result<String> {
+    let mut command = who.start(&["gateway", "dashboard", "--no-open"])?;
+    let mut lines = BufReader::new(command.stdout.take().context("its stdout")?).lines();
+    let address = lines.next_line().await?.context("it prints no address")?;
+    let address = address.trim_start_matches("http://");
+    let authority: std::net::SocketAddr = address.split('/').next().unwrap_or_default().parse()?;
+    Ok(get(address).of(authority.port()).await?.body)
+}
+
+/// What would come of a manifest is told to who may apply it.
+async fn previews(cluster: &Cluster, user: &Kubectl, namespace: &str) -> anyhow::Result<()> {
+    let mistyped = route(namespace, "home", "1").replace("name: echo", "name: ecko");
+    let warns = async |who: &Kubectl| {
+        for command in ["diff", "analyze"] {
+            let said = who.say_with(&["gateway", command, "-f", "-", "--against", "cluster"], &mistyped).await?;
+            ensure!(said.code == 1 && said.out.contains("EGX-2201"), "{command}: {}{}", said.out, said.err);
+        }
+        Ok(())
+    };
+    warns(&cluster.kubectl).await?;
+    ensure!(warns(user).await.is_err(), "who may only read is told, too");
+    let writes = r#"[{"op": "add", "path": "/rules/0/verbs/-", "value": "update"}]"#;
+    cluster.kubectl.run(&["patch", "role/developer", "-n", namespace, "--type=json", "-p", writes]).await?;
+    eventually("the new right to count", PATIENCE, async || warns(user).await).await
+}
+
+/// A status that the API server doesn't let the agent write is said to be behind.
+async fn stale_status(cluster: &Cluster, user: &Kubectl, namespace: &str) -> anyhow::Result<()> {
+    let refusal = format!(
+        "apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {{name: no-status}}
+spec:
+  matchConstraints:
+    resourceRules: [{{apiGroups: ['*'], apiVersions: ['*'], operations: [UPDATE], resources: [httproutes/status]}}]
+  validations: [{{expression: \"request.namespace != '{namespace}'\"}}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {{name: no-status}}
+spec: {{policyName: no-status, validationActions: [Deny]}}"
+    );
+    cluster.kubectl.apply(&[&refusal]).await?;
+    eventually("statuses to be refused", PATIENCE, async || {
+        let words = ["patch", "httproute/home", "-n", namespace, "--subresource=status", "--type=merge", "-p={}"];
+        ensure!(cluster.kubectl.say(&words).await?.err.contains("no-status"), "they are taken");
+        Ok(())
+    })
+    .await?;
+    cluster.kubectl.apply(&[&route(namespace, "home", "unseen")]).await?;
+    let is_stale = async |wanted: bool| {
+        let said = user.say(&["gateway", "status", "httproute"]).await?;
+        ensure!(said.out.contains("EGX-6104") == wanted, "{}{}", said.out, said.err);
+        Ok(())
+    };
+    eventually("the status to be called stale", PATIENCE, async || is_stale(true).await).await?;
+    cluster.kubectl.say_with(&["delete", "-f", "-"], &refusal).await?;
+    eventually("the status to be written after all", PATIENCE, async || is_stale(false).await).await
 }

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
 use tokio::io::AsyncWriteExt as _;
-use tokio::process::Command;
+use tokio::process::{Child, Command};
 
 /// kubectl with a kubeconfig: the cluster administrator's, or another one.
 #[derive(Clone, Debug, Default)]
@@ -36,14 +36,19 @@ impl Kubectl {
         self.say_with(words, "").await
     }
 
-    /// Runs it with that on stdin, whatever comes of it.
-    pub(crate) async fn say_with(&self, words: &[&str], stdin: &str) -> anyhow::Result<Said> {
+    /// Starts it; it ends when it is dropped.
+    pub(crate) fn start(&self, words: &[&str]) -> anyhow::Result<Child> {
         let mut command = Command::new("kubectl");
         command.args(words).kill_on_drop(true).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         if let Some(kubeconfig) = &self.kubeconfig {
             command.env("KUBECONFIG", kubeconfig);
         }
-        let mut child = command.spawn().context("start kubectl")?;
+        command.spawn().context("start kubectl")
+    }
+
+    /// Runs it with that on stdin, whatever comes of it.
+    pub(crate) async fn say_with(&self, words: &[&str], stdin: &str) -> anyhow::Result<Said> {
+        let mut child = self.start(words)?;
         if let Some(mut input) = child.stdin.take() {
             // Where kubectl ends before it has read everything, it says why.
             match input.write_all(stdin.as_bytes()).await {

@@ -25,6 +25,7 @@ const WITHOUT_A_MISTAKE: &[(&str, &str)] = &[
     ("EGX-4102", "no manifest is known that Envoy refuses"),
     ("EGX-4103", "a moment between sending and acknowledging"),
     ("EGX-4104", "a port that another program has"),
+    ("EGX-6104", "an agent that doesn't lead, or may not write"),
     ("EGX-5101", "a moment between loading and serving"),
     ("EGX-5102", "a moment between loading and serving"),
     ("EGX-5103", "what health checks and outlier detection find"),

@@ -73,6 +73,7 @@ const SHARED: &[(&str, &[&str], &str)] = &[
         ],
         "the pipeline is the one place that joins the layers",
     ),
+    ("redaction", &["api", "gatewayapi", "resources"], "what is secret is known from objects alone"),
     (
         "explain",
         &[
@@ -91,6 +92,7 @@ const SHARED: &[(&str, &[&str], &str)] = &[
             "json_operations",
             "similar",
             "schema",
+            "redaction",
         ],
         "explanations read what the pipeline gave",
     ),
@@ -101,13 +103,24 @@ const SHARED: &[(&str, &[&str], &str)] = &[
     ),
     (
         "inspect",
-        &["api", "gatewayapi", "xds", "infra", "explain", "trace"],
+        &["api", "gatewayapi", "xds", "infra", "redaction", "explain", "trace"],
         "what proxies have and do is told by the objects that explanations know",
     ),
-    ("redaction", &["api", "gatewayapi", "resources"], "what is secret is known from objects alone"),
     (
         "preview",
-        &["api", "config", "gatewayapi", "install", "ir", "pipeline", "resources", "xds", "explain", "trace"],
+        &[
+            "api",
+            "config",
+            "gatewayapi",
+            "install",
+            "ir",
+            "pipeline",
+            "resources",
+            "xds",
+            "redaction",
+            "explain",
+            "trace",
+        ],
         "what would be is compared with what is, in the words of explanations",
     ),
 ];

@@ -5,6 +5,7 @@
 mod commands;
 mod generated;
 mod inspect;
+mod kinds;
 mod live;
 
 use std::collections::BTreeMap;

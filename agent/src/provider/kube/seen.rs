@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_shared::explain::facts::stale::Observed;
 use serde_json::Value;
 use tokio::sync::Notify;
 
@@ -79,6 +80,12 @@ impl SeenObject {
     #[must_use]
     pub fn status(&self) -> Option<Value> {
         serde_json::from_slice(&self.status).ok()
+    }
+
+    /// The latest generation that `controller` says something of in the status.
+    #[must_use]
+    pub fn observed_by(&self, controller: &str) -> Option<i64> {
+        serde_json::from_slice::<Observed>(&self.status).ok()?.by(controller)
     }
 }
 

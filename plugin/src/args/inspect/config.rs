@@ -3,7 +3,7 @@
 use clap::{Args, ValueEnum};
 
 use crate::args::output::Format;
-use crate::args::selection::Namespace;
+use crate::args::selection::Scope;
 use crate::args::source::Agent;
 
 /// What `config` is asked.
@@ -33,9 +33,9 @@ pub struct Config {
     #[arg(value_name = "GATEWAY|PROXY")]
     pub gateway: Option<String>,
 
-    /// Which namespace.
+    /// Among which.
     #[command(flatten)]
-    pub namespace: Namespace,
+    pub scope: Scope,
 
     /// Show only what differs from what the agent serves, field by field
     #[arg(long)]
@@ -54,20 +54,22 @@ pub struct Config {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Resource {
     /// Ports, and what is behind them
-    #[value(alias = "listeners")]
+    #[value(aliases = ["listeners", "l"])]
     Listener,
     /// Routes, and where they lead
-    #[value(alias = "routes")]
+    #[value(aliases = ["routes", "r"])]
     Route,
     /// Backends as Envoy sees them
-    #[value(alias = "clusters")]
+    #[value(aliases = ["clusters", "c"])]
     Cluster,
     /// Addresses behind clusters, and their health
-    #[value(alias = "endpoints")]
+    #[value(aliases = ["endpoints", "e"])]
     Endpoint,
     /// Certificates and authorities
     #[value(alias = "secrets")]
     Secret,
     /// What a proxy was started with
     Bootstrap,
+    /// All that is served: everything but the bootstrap
+    All,
 }

@@ -2,8 +2,8 @@
 
 use clap::Args;
 
-use crate::args::output::Document;
-use crate::args::selection::Namespace;
+use crate::args::output::Format;
+use crate::args::selection::Scope;
 use crate::args::source::{Agent, Files};
 
 /// What `ir` is asked.
@@ -23,9 +23,13 @@ pub struct Ir {
     #[arg(value_name = "GATEWAY")]
     pub gateway: Option<String>,
 
-    /// Which namespace.
+    /// Among which.
     #[command(flatten)]
-    pub namespace: Namespace,
+    pub scope: Scope,
+
+    /// Print private keys, passwords and API keys, too
+    #[arg(long)]
+    pub show_secrets: bool,
 
     /// Manifests to ask.
     #[command(flatten)]
@@ -36,6 +40,6 @@ pub struct Ir {
     pub agent: Agent,
 
     /// How to print it
-    #[arg(short, long, value_enum, default_value_t = Document::Yaml, value_name = "FORMAT")]
-    pub output: Document,
+    #[arg(short, long, value_enum, default_value_t = Format::Yaml, value_name = "FORMAT")]
+    pub output: Format,
 }

@@ -3,7 +3,7 @@
 use clap::Args;
 
 use crate::args::output::Format;
-use crate::args::selection::Namespace;
+use crate::args::selection::Scope;
 use crate::args::source::{Agent, Files};
 
 /// What `snapshot` is asked.
@@ -23,9 +23,9 @@ pub struct Snapshot {
     #[arg(value_name = "GATEWAY")]
     pub gateway: Option<String>,
 
-    /// Which namespace.
+    /// Among which.
     #[command(flatten)]
-    pub namespace: Namespace,
+    pub scope: Scope,
 
     /// Manifests to ask.
     #[command(flatten)]

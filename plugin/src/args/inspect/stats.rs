@@ -6,7 +6,7 @@ use clap::Args;
 
 use crate::args::connection::duration;
 use crate::args::output::Format;
-use crate::args::selection::Namespace;
+use crate::args::selection::Scope;
 use crate::args::source::Agent;
 
 /// What `stats` is asked.
@@ -30,9 +30,9 @@ pub struct Stats {
     #[arg(value_name = "TYPE/NAME")]
     pub object: Vec<String>,
 
-    /// Which namespace.
+    /// Among which.
     #[command(flatten)]
-    pub namespace: Namespace,
+    pub scope: Scope,
 
     /// How long to count: 10s, 1m
     #[arg(long = "for", value_name = "DURATION", default_value = "5s", value_parser = duration)]

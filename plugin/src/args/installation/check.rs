@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use crate::args::output::Document;
+use crate::args::output::Format;
 use crate::args::source::Agent;
 
 /// What `check` is asked.
@@ -33,7 +33,7 @@ pub struct Check {
     #[command(flatten)]
     pub agent: Agent,
 
-    /// Print a document instead of lines
-    #[arg(short, long, value_enum, value_name = "FORMAT")]
-    pub output: Option<Document>,
+    /// How to print the answer
+    #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]
+    pub output: Format,
 }

@@ -2,7 +2,7 @@
 
 use clap::{Args, ValueEnum};
 
-use crate::args::selection::Namespace;
+use crate::args::selection::Scope;
 use crate::args::source::{Agent, Files};
 
 /// What `graph` is asked.
@@ -23,13 +23,9 @@ pub struct Graph {
     #[arg(value_name = "TYPE")]
     pub object: Vec<String>,
 
-    /// Which namespace.
+    /// Among which.
     #[command(flatten)]
-    pub namespace: Namespace,
-
-    /// Every namespace
-    #[arg(short = 'A', long, conflicts_with = "namespace")]
-    pub all_namespaces: bool,
+    pub scope: Scope,
 
     /// Show every object; without it the worst 30 of each kind are shown, and others counted (json has them all)
     #[arg(long)]
@@ -52,6 +48,7 @@ pub struct Graph {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Drawing {
     /// Indented lines
+    #[value(aliases = ["table", "wide"])]
     Tree,
     /// A picture
     Svg,
@@ -61,4 +58,8 @@ pub enum Drawing {
     Dot,
     /// The nodes and edges as JSON
     Json,
+    /// The same as YAML
+    Yaml,
+    /// The names of the objects, one a line
+    Name,
 }

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use gateway_shared::inspect::resources::{HeldState, ResourceList};
 use gateway_shared::inspect::traffic::Silent;
-use gateway_shared::proto::v1::ResourcesRequest;
+use gateway_shared::proto::v1::{BootstrapRequest, ResourcesRequest};
+use gateway_shared::xds::table::ResourceType;
 use serde_json::Value;
 
-use super::whose;
+use super::of_gateway_or_proxy;
 use crate::args::inspect::config::{Config, Resource};
 use crate::args::output::{Document, Format};
 use crate::client::Live;
@@ -15,35 +16,50 @@ use crate::exit::{Exit, Failure, Outcome};
 use crate::render::inspect::resources::{differences, fields, table};
 use crate::render::printer::Printer;
 
+/// The types that proxies are served.
+const SERVED: [(Resource, ResourceType); 5] = [
+    (Resource::Listener, ResourceType::Listener),
+    (Resource::Route, ResourceType::Route),
+    (Resource::Cluster, ResourceType::Cluster),
+    (Resource::Endpoint, ResourceType::Endpoints),
+    (Resource::Secret, ResourceType::Secret),
+];
+
 /// Lists what proxies have of one type.
 ///
 /// # Errors
 /// When the question can't be asked: a wrong word, an agent that doesn't answer.
 pub fn run(asked: &Config, printer: &mut Printer<'_>) -> Outcome {
-    let Config { resource, gateway: named, namespace, diff, agent, output } = asked;
-    let live = Live::new(agent)?;
-    let (gateway, proxy) = whose(&live, named.as_deref(), namespace)?;
-    let label = match resource {
-        Resource::Listener => "listener",
-        Resource::Route => "route configuration",
-        Resource::Cluster => "cluster",
-        Resource::Endpoint => "endpoints",
-        Resource::Secret => "secret",
-        Resource::Bootstrap if *diff => {
+    let Config { resource, gateway: named, scope, diff, agent, output } = asked;
+    let (live, named) = (Live::new(agent)?, named.as_deref());
+    if *resource == Resource::Bootstrap {
+        if *diff {
             return Err(Failure::new(Exit::Usage, "nobody serves a bootstrap: a proxy is started with it")
                 .hint("compare what it is served later: --diff with another type"));
         }
-        Resource::Bootstrap => return bootstraps(&live, gateway, proxy, *output, printer),
-    };
-    let types = vec![label.to_owned()];
-    let mut list = live.resources(ResourcesRequest { gateway, proxy, types, held: true })?;
+        let ask =
+            |gateway, proxy| live.bootstraps(BootstrapRequest { gateway, proxy, selector: scope.selector.clone() });
+        let (told, unknown) = of_gateway_or_proxy(&live, named, scope, ask)?;
+        return bootstraps(&told, &unknown, *output, printer);
+    }
+    let types = || SERVED.into_iter().filter(|(of, _)| [*of, Resource::All].contains(resource));
+    let mut list = of_gateway_or_proxy(&live, named, scope, |gateway, proxy| {
+        let types = types().map(|(_, kind)| kind.label().to_owned()).collect();
+        live.resources(ResourcesRequest { gateway, proxy, types, held: true, selector: scope.selector.clone() })
+    })?;
     if *diff {
         list.items.retain(|item| item.state != Some(HeldState::Current));
     }
     let style = printer.style;
     match output {
         Format::Table | Format::Wide if *diff => printer.data(&differences(&list, &style))?,
-        Format::Table | Format::Wide => printer.data(&table(&list, *resource, &style, *output == Format::Wide))?,
+        Format::Table | Format::Wide => {
+            let tables = types().map(|(of, kind)| {
+                let items = list.items.iter().filter(|item| item.resource_type == kind.label()).cloned().collect();
+                table(&ResourceList::new(items, list.unknown.clone()), of, &style, *output == Format::Wide)
+            });
+            printer.data(&tables.filter(|table| !table.is_empty()).collect::<Vec<_>>().join("\n"))?;
+        }
         Format::Json => printer.document(Document::Json, &list)?,
         Format::Yaml => printer.document(Document::Yaml, &list)?,
         Format::Name => printer.data(&super::names(&list))?,
@@ -65,12 +81,16 @@ fn exit(list: &ResourceList, diff: bool) -> Exit {
     }
 }
 
-fn bootstraps(live: &Live<'_>, gateway: String, proxy: String, output: Format, printer: &mut Printer<'_>) -> Outcome {
-    let (told, unknown): (BTreeMap<String, Value>, Vec<Silent>) = live.bootstraps(gateway, proxy)?;
+fn bootstraps(
+    told: &BTreeMap<String, Value>,
+    unknown: &[Silent],
+    output: Format,
+    printer: &mut Printer<'_>,
+) -> Outcome {
     let style = printer.style;
     match output {
         Format::Table | Format::Wide => {
-            for (proxy, bootstrap) in &told {
+            for (proxy, bootstrap) in told {
                 printer.data(&fields(proxy, bootstrap, &style, output == Format::Wide))?;
             }
         }

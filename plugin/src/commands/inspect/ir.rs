@@ -2,13 +2,18 @@
 
 use gateway_shared::explain::facts::Facts;
 use gateway_shared::inspect::representation::representation;
+use gateway_shared::proto::v1::RepresentationRequest;
+use gateway_shared::redaction;
+use serde_json::Value;
 
-use super::{fleets_of, gateway};
+use super::fleets_of;
 use crate::args::inspect::ir::Ir;
+use crate::args::output::Format;
 use crate::client::Live;
 use crate::exit::{Exit, Failure, Outcome};
 use crate::input::Reader;
 use crate::offline;
+use crate::render::inspect::resources::fields;
 use crate::render::printer::Printer;
 
 /// Prints the representation of one Gateway's fleet, or of all.
@@ -16,19 +21,27 @@ use crate::render::printer::Printer;
 /// # Errors
 /// When the question can't be asked: files that can't be read, an agent that doesn't answer.
 pub fn run(asked: &Ir, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Ir { gateway: named, namespace, files, agent, output } = asked;
-    if files.filename.is_empty() {
-        let live = Live::new(agent)?;
-        let document = live.representation(gateway(named.as_deref(), namespace, live.namespace()))?;
-        printer.document(*output, &document)?;
-        return Ok(Exit::Fine);
+    let Ir { gateway: named, scope, show_secrets, files, agent, output } = asked;
+    let (mut document, exit) = if let Some(live) = Live::unless(files, agent)? {
+        let gateway = scope.gateways(named.as_deref(), live.namespace());
+        (live.representation(RepresentationRequest { gateway, selector: scope.selector.clone() })?, Exit::Fine)
+    } else {
+        let offline = offline::translate(files, reader, printer)?;
+        let fleets = fleets_of(&Facts::new(&offline.outcome, &offline.sources, None), named.as_deref(), scope)?;
+        let document = representation(&offline.outcome.translation, Some(&fleets))
+            .map_err(|error| Failure::new(Exit::Undetermined, format!("it can't be written as JSON: {error}")))?;
+        (Value::Object(document), offline.exit(Exit::Fine))
+    };
+    if !show_secrets {
+        redaction::cover(&mut document);
+        redaction::translated(&mut document);
     }
-    let offline = offline::translate(files, reader, printer)?;
-    let facts = Facts::new(&offline.outcome, &offline.sources, None);
-    let fleets = fleets_of(&facts, named.as_deref(), namespace)?;
-    let ir_key = fleets.first().filter(|_| named.is_some()).map(|key| &**key);
-    let document = representation(&offline.outcome.translation, ir_key)
-        .map_err(|error| Failure::new(Exit::Undetermined, format!("it can't be written as JSON: {error}")))?;
-    printer.document(*output, &document)?;
-    Ok(offline.exit(Exit::Fine))
+    let (style, fleets) = (printer.style, document.get("xdsIR").and_then(Value::as_object).into_iter().flatten());
+    let text: String = match output.document() {
+        Some(format) => return printer.document(format, &document).map(|()| exit),
+        None if *output == Format::Name => fleets.map(|(key, _)| format!("{key}\n")).collect(),
+        None => fleets.map(|(key, ir)| fields(key, ir, &style, *output == Format::Wide)).collect(),
+    };
+    printer.data(&text)?;
+    Ok(exit)
 }

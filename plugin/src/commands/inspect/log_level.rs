@@ -5,9 +5,10 @@ use std::collections::HashMap;
 use gateway_shared::inspect::levels::LEVELS;
 use gateway_shared::proto::v1::LogLevelsRequest;
 
-use super::whose;
+use super::of_gateway_or_proxy;
 use crate::args::inspect::log_level::LogLevel;
 use crate::args::output::{Document, Format};
+use crate::args::selection::Scope;
 use crate::client::Live;
 use crate::exit::{Exit, Failure, Outcome};
 use crate::render::inspect::levels::table;
@@ -25,9 +26,16 @@ pub fn run(asked: &LogLevel, printer: &mut Printer<'_>) -> Outcome {
         return Err(Failure::new(Exit::Usage, message).hint("say first whose log it is: log-level GATEWAY http=debug"));
     }
     let live = Live::new(agent)?;
-    let (gateway, proxy) = whose(&live, gateway.as_deref(), namespace)?;
-    let request = LogLevelsRequest { gateway, proxy, levels, seconds: period.as_secs(), reset: *reset };
-    let list = live.log_levels(request)?;
+    let scope = Scope { namespace: namespace.namespace.clone(), ..Scope::default() };
+    let list = of_gateway_or_proxy(&live, gateway.as_deref(), &scope, |gateway, proxy| {
+        live.log_levels(LogLevelsRequest {
+            gateway,
+            proxy,
+            levels: levels.clone(),
+            seconds: period.as_secs(),
+            reset: *reset,
+        })
+    })?;
     let style = printer.style;
     match output {
         Format::Table | Format::Wide => printer.data(&table(&list, &style, *output == Format::Wide))?,

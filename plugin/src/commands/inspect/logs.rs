@@ -71,7 +71,7 @@ pub fn run(asked: &Logs, printer: &mut Printer<'_>) -> Outcome {
     }
     if shown.lines == 0 {
         printer.note(if wanted.route.is_some() {
-            "no line names the Route: it got no request lately, or the access log is without %ROUTE_NAME%"
+            "none of the last lines (--tail) names the Route: it got no request lately, or the access log is without %ROUTE_NAME%"
         } else {
             "nothing was logged"
         });

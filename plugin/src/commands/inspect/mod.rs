@@ -9,15 +9,12 @@ pub mod stats;
 
 use std::sync::Arc;
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::explain::facts::Facts;
-use gateway_shared::explain::proxies::fleets;
-use gateway_shared::explain::question::Kind;
-use gateway_shared::explain::resolve;
+use gateway_shared::explain::proxies::Gateways;
 use gateway_shared::inspect::resources::ResourceList;
-use gateway_shared::proto::v1::Target;
+use gateway_shared::proto::v1::{ProxiesRequest, Target};
 
-use crate::args::selection::{Namespace, targets};
+use crate::args::selection::{Scope, targets};
 use crate::client::Live;
 use crate::exit::{Exit, Failure};
 
@@ -38,23 +35,11 @@ fn target(words: &[String], namespace: &str) -> Result<Option<Target>, Failure> 
     }
 }
 
-/// The Gateway that `named` means, as `namespace/name`; nothing where none is named.
-fn gateway(named: Option<&str>, namespace: &Namespace, default: &str) -> String {
-    let Some(name) = named else { return String::new() };
-    let name = name.trim_start_matches("gateway/");
-    if name.contains('/') {
-        return name.to_owned();
-    }
-    format!("{}/{name}", namespace.namespace.as_deref().unwrap_or(default))
-}
-
-/// The fleets that files become: that of the Gateway `named`, or all.
-fn fleets_of(facts: &Facts<'_>, named: Option<&str>, namespace: &Namespace) -> Result<Vec<Arc<str>>, Failure> {
-    let gateway = gateway(named, namespace, "");
-    let key = gateway.split_once('/').map(|(namespace, name)| ObjectKey::new(namespace, name));
-    let key = key.map(|key| resolve(facts, Kind::Gateway, &key));
-    let found: Vec<Arc<str>> = fleets(facts, key.as_ref()).into_iter().map(|(ir_key, _)| ir_key).collect();
-    match key {
+/// The fleets that files become: that of the Gateway `named`, or all in `scope`.
+fn fleets_of(facts: &Facts<'_>, named: Option<&str>, scope: &Scope) -> Result<Vec<Arc<str>>, Failure> {
+    let gateways = Gateways::read(&scope.gateways(named, ""), &scope.selector).map_err(super::status::usage)?;
+    let found: Vec<Arc<str>> = gateways.fleets(facts).into_iter().map(|(ir_key, _)| ir_key).collect();
+    match gateways.named() {
         Some(key) if found.is_empty() => {
             Err(Failure::new(Exit::Undetermined, format!("the files have no Gateway {key} that would be served")))
         }
@@ -62,16 +47,25 @@ fn fleets_of(facts: &Facts<'_>, named: Option<&str>, namespace: &Namespace) -> R
     }
 }
 
-/// The Gateway or else the proxy that `named` means: a proxy is known by its name alone.
-fn whose(live: &Live<'_>, named: Option<&str>, namespace: &Namespace) -> Result<(String, String), Failure> {
-    if let Some(name) = named
-        && namespace.namespace.is_none()
-        && !name.contains('/')
-        && live.proxies("")?.items.iter().any(|proxy| proxy.name == name)
-    {
-        return Ok((String::new(), name.to_owned()));
+/// The answer about the Gateway, or else the proxy, that `named` means. `ask` takes both, and nothing for the one that isn't meant.
+fn of_gateway_or_proxy<T>(
+    live: &Live<'_>,
+    named: Option<&str>,
+    scope: &Scope,
+    ask: impl Fn(String, String) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let is_proxy = |name: &str| {
+        live.proxies(ProxiesRequest::default()).is_ok_and(|all| all.items.iter().any(|proxy| proxy.name == name))
+    };
+    match (
+        ask(scope.gateways(named, live.namespace()), String::new()),
+        named.map(|name| name.trim_start_matches("pod/")),
+    ) {
+        (Err(Failure::Told { exit: Exit::Undetermined, .. }), Some(name)) if is_proxy(name) => {
+            ask(String::new(), name.to_owned())
+        }
+        (answer, _) => answer,
     }
-    Ok((gateway(named, namespace, live.namespace()), String::new()))
 }
 
 /// The names of resources, one a line.

@@ -5,10 +5,10 @@ use gateway_shared::inspect::resources::{ResourceList, served};
 use gateway_shared::proto::v1::ResourcesRequest;
 use gateway_shared::xds::table::ResourceType;
 
-use super::{fleets_of, gateway};
+use super::fleets_of;
 use crate::args::inspect::snapshot::Snapshot;
 use crate::args::output::{Document, Format};
-use crate::args::selection::Namespace;
+use crate::args::selection::Scope;
 use crate::args::source::{Agent, Files};
 use crate::client::Live;
 use crate::exit::{Exit, Failure, Outcome};
@@ -22,8 +22,8 @@ use crate::render::printer::Printer;
 /// # Errors
 /// When the question can't be asked: files that can't be read, an agent that doesn't answer.
 pub fn run(asked: &Snapshot, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Snapshot { gateway: named, namespace, files, agent, output } = asked;
-    let (list, exit) = resources(named.as_deref(), namespace, files, agent, reader, printer)?;
+    let Snapshot { gateway: named, scope, files, agent, output } = asked;
+    let (list, exit) = resources(named.as_deref(), scope, files, agent, reader, printer)?;
     let style = printer.style;
     match output {
         Format::Table | Format::Wide => printer.data(&versions(&list, &style, *output == Format::Wide))?,
@@ -33,7 +33,7 @@ pub fn run(asked: &Snapshot, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
     }
     list.hidden.iter().for_each(|what| printer.note(&format!("not shown: {what}")));
     if list.items.is_empty() {
-        printer.note("nothing is served: no Gateway of ours has a listener that can be used");
+        printer.note("nothing is served: no Gateway of ours was found that has a listener that can be used");
     }
     Ok(exit)
 }
@@ -41,19 +41,22 @@ pub fn run(asked: &Snapshot, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
 /// What the proxies of the Gateway `named` are served, or of all: asked of files or of an agent.
 pub(in crate::commands) fn resources(
     named: Option<&str>,
-    namespace: &Namespace,
+    scope: &Scope,
     files: &Files,
     agent: &Agent,
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
 ) -> Result<(ResourceList, Exit), Failure> {
     if let Some(live) = Live::unless(files, agent)? {
-        let gateway = gateway(named, namespace, live.namespace());
-        return Ok((live.resources(ResourcesRequest { gateway, ..ResourcesRequest::default() })?, Exit::Fine));
+        let (gateway, selector) = (scope.gateways(named, live.namespace()), scope.selector.clone());
+        return Ok((
+            live.resources(ResourcesRequest { gateway, selector, ..ResourcesRequest::default() })?,
+            Exit::Fine,
+        ));
     }
     let offline = offline::translate(files, reader, printer)?;
     let facts = Facts::new(&offline.outcome, &offline.sources, None);
-    let keys = fleets_of(&facts, named, namespace)?.into_iter();
+    let keys = fleets_of(&facts, named, scope)?.into_iter();
     let tables = keys.filter_map(|key| Some((offline.outcome.snapshots.get(&key)?, key)));
     let items = tables.flat_map(|(snapshot, key)| {
         let of = |kind| served(&facts, &key, &snapshot.table, kind);

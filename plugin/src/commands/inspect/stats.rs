@@ -1,6 +1,6 @@
 //! `stats`: requests, errors and times by Gateway, Route and backend.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 use std::time::Duration;
 
@@ -11,7 +11,9 @@ use gateway_shared::proto::v1::Target;
 use super::target;
 use crate::args::inspect::stats::Stats;
 use crate::args::output::{Document, Format};
+use crate::args::selection::Scope;
 use crate::client::Live;
+use crate::commands::status::objects;
 use crate::exit::{Exit, Failure, Outcome};
 use crate::render::inspect::traffic::{History, table};
 use crate::render::printer::Printer;
@@ -27,14 +29,29 @@ const POINTS: usize = 12;
 /// # Errors
 /// When the question can't be asked: a wrong word, an agent that doesn't answer.
 pub fn run(asked: &Stats, printer: &mut Printer<'_>) -> Outcome {
-    let Stats { object, namespace, period, watch, agent, output } = asked;
+    let Stats { object, scope, period, watch, agent, output } = asked;
     let live = Live::new(agent)?;
-    let within = namespace.namespace.as_deref();
+    if scope.all_namespaces && !object.is_empty() {
+        let failure = Failure::new(Exit::Usage, "one object is counted, and -A doesn't say which");
+        return Err(failure.hint("name its namespace with -n, or leave the object out"));
+    }
+    let within = scope.namespace.as_deref();
     let target = target(object, within.unwrap_or_else(|| live.namespace()))?;
     let within = within.filter(|_| target.is_none());
+    let anywhere = Scope { all_namespaces: scope.namespace.is_none(), ..scope.clone() };
+    let labelled = (!scope.selector.is_empty()).then(|| objects(&[], &anywhere, &live)).transpose()?;
+    let labelled: Option<BTreeSet<String>> =
+        labelled.map(|rows| rows.iter().map(|row| row.object.to_string()).collect());
+    let is_in_scope = |object: &Subject| {
+        within.is_none_or(|namespace| object.namespace == namespace)
+            && labelled.as_ref().is_none_or(|all| all.contains(&object.to_string()))
+    };
     if let Some(recorded) = live.recorded() {
+        if target.is_some() && objects(object, scope, &live)?.is_empty() {
+            return Err(Failure::new(Exit::Undetermined, format!("there is no {}", object.join(" "))));
+        }
         let mut traffic = recorded.traffic()?;
-        keep(&mut traffic, target.as_ref(), within);
+        keep(&mut traffic, target.as_ref(), is_in_scope);
         return print(&traffic, &[], *output, false, printer);
     }
     // A window is some looks long, so that times, which Envoy adds up every five seconds, are in it.
@@ -60,7 +77,7 @@ pub fn run(asked: &Stats, printer: &mut Printer<'_>) -> Outcome {
         }
         let (Some(first), Some(last)) = (samples.front(), samples.back()) else { return Ok(ControlFlow::Continue(())) };
         let mut traffic = Traffic::between(first, last);
-        keep(&mut traffic, None, within);
+        keep(&mut traffic, None, is_in_scope);
         let steps = samples.iter().zip(samples.iter().skip(1)).map(|(before, after)| Traffic::between(before, after));
         exit = Some(print(&traffic, &steps.collect::<Vec<_>>(), *output, *watch, printer)?);
         Ok(if *watch { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
@@ -68,14 +85,14 @@ pub fn run(asked: &Stats, printer: &mut Printer<'_>) -> Outcome {
     exit.ok_or_else(|| Failure::new(Exit::Undetermined, "the agent ended before the time was over"))
 }
 
-/// Leaves of `traffic` what is about `target`, and about objects of the namespace `within`.
-fn keep(traffic: &mut Traffic, target: Option<&Target>, within: Option<&str>) {
+/// Leaves of `traffic` what is about `target`, and about objects in the scope.
+fn keep(traffic: &mut Traffic, target: Option<&Target>, is_in_scope: impl Fn(&Subject) -> bool) {
     let is_meant = |object: &Subject| {
         target.is_none_or(|target| {
             target.kind == object.kind
                 && target.namespace == object.namespace
                 && target.name.as_ref().is_none_or(|name| *name == object.name)
-        }) && within.is_none_or(|namespace| object.namespace == namespace)
+        }) && is_in_scope(object)
     };
     for flows in [&mut traffic.gateways, &mut traffic.routes, &mut traffic.backends] {
         flows.retain(|flow| is_meant(&flow.place.object));
@@ -99,17 +116,14 @@ fn print(
             printer.data(&format!("{clear}{text}"))?;
             traffic.hidden.iter().for_each(|what| printer.note(&format!("not shown: {what}")));
             if traffic.flows().next().is_none() && traffic.unknown.is_empty() {
-                printer.note("nothing was asked of these proxies yet");
+                printer.note(
+                    "no request was sent to a backend yet; what Envoy answers or refuses itself counts for the Gateway",
+                );
             }
         }
         Format::Json => printer.document(Document::Json, traffic)?,
         Format::Yaml => printer.document(Document::Yaml, traffic)?,
-        Format::Name => {
-            let names = traffic.flows().map(|flow| &flow.place.object);
-            let mut names: Vec<String> = names.map(|it| format!("{}/{}\n", it.kind.to_lowercase(), it.name)).collect();
-            names.dedup();
-            printer.data(&names.concat())?;
-        }
+        Format::Name => printer.names(traffic.flows().map(|flow| &flow.place.object))?,
     }
     let nobody_counts = traffic.flows().next().is_none() && !traffic.unknown.is_empty();
     Ok(if nobody_counts { Exit::Undetermined } else { Exit::Fine })

@@ -1,11 +1,12 @@
 //! `check`: whether an installation does what it should, could be made, or could be upgraded.
 
 use gateway_shared::explain::proxies::ProxyList;
-use gateway_shared::proto::v1::VersionResponse;
+use gateway_shared::proto::v1::{ProxiesRequest, VersionResponse};
 
 use super::install::{Mode, Prepared};
 use crate::args::installation::check::Check as Asked;
 use crate::args::installation::install::{Channel, Settings};
+use crate::args::output::Format;
 use crate::args::source::Agent;
 use crate::client::{Live, Way};
 use crate::cluster::{self, Cluster};
@@ -35,10 +36,10 @@ pub fn run(asked: &Asked, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
         )
         .hint(format!("this is {VERSION}: get the other one, and ask it the same")));
     }
-    if agent.from.is_some() {
-        return Err(Failure::new(Exit::Usage, "an archive can't be checked: leave out --from"));
-    }
     let is_running = !*pre && upgrade_to.is_none();
+    if agent.from.is_some() && !is_running {
+        return Err(Failure::new(Exit::Usage, "only the cluster can tell that: leave out --from"));
+    }
     if is_running && !matches!(Live::new(agent)?.way(), Way::Cluster { .. }) {
         let (version, proxies) = of_agent(agent);
         return tell(&outside_of_clusters(&version, &proxies), &checks::Differences::default(), *output, printer);
@@ -86,24 +87,23 @@ fn of_agent(agent: &Agent) -> (Known<Found>, Known<ProxyList>) {
         Ok(version) => version,
         Err(why) => return (Err(why), Err("the agent doesn't answer".to_owned())),
     };
-    let proxies = live.and_then(|live| live.proxies("").map_err(why));
+    let proxies = live.and_then(|live| live.proxies(ProxiesRequest::default()).map_err(why));
     let envoys = proxies.as_ref().ok().map(|list| list.items.iter().filter_map(|proxy| proxy.envoy.clone()).collect());
     let found = Found { agent: Some(version), agent_api: Some(api_version), proxies: envoys, ..Found::default() };
     (Ok(found), proxies)
 }
 
-fn tell(
-    checks: &[Check],
-    differences: &checks::Differences,
-    output: Option<crate::args::output::Document>,
-    printer: &mut Printer<'_>,
-) -> Outcome {
-    match output {
+fn tell(checks: &[Check], differences: &checks::Differences, output: Format, printer: &mut Printer<'_>) -> Outcome {
+    match output.document() {
         Some(format) => printer.document(format, &checks::document(checks, differences))?,
+        None if output == Format::Name => {
+            let not_good = checks.iter().filter(|check| check.mark != Mark::Yes);
+            printer.data(&not_good.map(|check| format!("{}\n", check.text)).collect::<String>())?;
+        }
         None => printer.data(&checks::lines(checks, &printer.style))?,
     }
     let bad = checks.iter().filter(|check| check.mark == Mark::No).count();
-    if bad > 1 && output.is_none() {
+    if bad > 1 && output.document().is_none() {
         printer.note("Begin with the first: it may be the cause of the others.");
     }
     Ok(match (bad, checks.iter().any(|check| check.mark == Mark::Unknown)) {

@@ -24,15 +24,18 @@ const SHOWN: u32 = 30;
 /// # Errors
 /// When the question can't be asked: a wrong word, files that can't be read, an agent that doesn't answer.
 pub fn run(asked: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Graph { object, namespace, all_namespaces, all, files, agent, output } = asked;
-    let running = if files.filename.is_empty() { Some(Live::new(agent)?) } else { None };
+    let Graph { object, scope, all, files, agent, output } = asked;
+    let running = Live::unless(files, agent)?;
     let live = running.is_some();
-    // Files are all meant, whatever namespaces they speak of, unless one is asked for.
-    let here = running.as_ref().filter(|_| !all_namespaces).map(|live| live.namespace().to_owned());
-    let mut filter = filter(object, namespace.namespace.as_ref().or(here.as_ref()), "")?;
-    let limit = if *all || *output == Drawing::Json { 0 } else { SHOWN };
+    let mut filter = filter(object, scope, running.as_ref())?;
+    let limit = if *all || matches!(output, Drawing::Json | Drawing::Yaml | Drawing::Name) { 0 } else { SHOWN };
     let (drawn, offline) = if let Some(running) = running {
-        let request = GraphRequest { targets: asked_for(&filter), namespace: filter.namespace.clone(), limit };
+        let request = GraphRequest {
+            targets: asked_for(&filter),
+            namespace: filter.namespace.clone(),
+            limit,
+            selector: scope.selector.clone(),
+        };
         (running.graph(request)?, None)
     } else {
         let offline = offline::translate(files, reader, printer)?;
@@ -73,5 +76,7 @@ fn print(drawn: &Drawn, output: Drawing, printer: &mut Printer<'_>) -> Result<()
         Drawing::Mermaid => printer.data(&mermaid(drawn)),
         Drawing::Dot => printer.data(&dot(drawn)),
         Drawing::Json => printer.document(Document::Json, drawn),
+        Drawing::Yaml => printer.document(Document::Yaml, drawn),
+        Drawing::Name => printer.names(drawn.nodes.iter().filter_map(|node| node.object.as_ref())),
     }
 }

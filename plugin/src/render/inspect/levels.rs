@@ -40,7 +40,7 @@ mod tests {
     use gateway_shared::inspect::traffic::Silent;
 
     use super::*;
-    use crate::render::snapshots::{check, check_wide};
+    use crate::render::snapshots::{check, check_wide, documents};
 
     #[test]
     fn whole_outputs() {
@@ -58,6 +58,7 @@ mod tests {
         let why = "its Envoy didn't answer within 8 s".to_owned();
         let list = LogLevelList::new(items, vec![Silent { proxy: "edge-4".to_owned(), why }]);
         check("log-level", |style| table(&list, style, false));
+        documents("log-level", &list);
         check_wide("log-level-wide", |style| table(&list, style, true));
     }
 }

@@ -22,7 +22,7 @@ pub fn table(list: &ResourceList, kind: Resource, style: &Style, wide: bool) -> 
     let mut header = match kind {
         Resource::Listener => vec!["LISTENER", "TAKES", "STATE", "LEADS TO"],
         Resource::Route => vec!["TAKES", "STATE", "LEADS TO"],
-        Resource::Cluster | Resource::Bootstrap => vec!["CLUSTER", "STATE", "HOW"],
+        Resource::Cluster | Resource::Bootstrap | Resource::All => vec!["CLUSTER", "STATE", "HOW"],
         Resource::Endpoint => vec!["CLUSTER", "ADDRESS", "STATE", "OF"],
         Resource::Secret => vec!["SECRET", "UNTIL", "FINGERPRINT", "STATE", "FOR"],
     };
@@ -59,7 +59,7 @@ fn cells(item: &Held, part: &Part, kind: Resource, all: usize, style: &Style, wi
     match kind {
         Resource::Listener => vec![name, Cell::new(what), state, to],
         Resource::Route => vec![Cell::new(what), state, to],
-        Resource::Cluster | Resource::Bootstrap => vec![name, state, Cell::new(what)],
+        Resource::Cluster | Resource::Bootstrap | Resource::All => vec![name, state, Cell::new(what)],
         Resource::Endpoint => vec![name, Cell::new(what), state, to],
         Resource::Secret => {
             let shown = |certificate: &Certificate| {
@@ -170,7 +170,7 @@ pub(super) fn silent(unknown: &[Silent], style: &Style) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::render::snapshots::{check, check_wide};
+    use crate::render::snapshots::{check, check_wide, documents};
 
     fn held(resource_type: &str, name: &str, state: HeldState, proxies: &[&str], parts: Vec<Part>) -> Held {
         Held {
@@ -227,6 +227,7 @@ mod tests {
             ];
             let list = list(items);
             check(&format!("config-{name}"), |style| table(&list, kind, style, false));
+            documents(&format!("config-{name}"), &list);
             check_wide(&format!("config-{name}-wide"), |style| table(&list, kind, style, true));
         }
     }
@@ -244,6 +245,7 @@ mod tests {
         let list = list(vec![differs, missing]);
         check("config-diff", |style| differences(&list, style));
         check("snapshot", |style| versions(&list, style, false));
+        documents("snapshot", &list);
         check_wide("snapshot-wide", |style| versions(&list, style, true));
         let bootstrap = serde_json::json!({"admin": {"address": {"socket_address": {"port_value": 19000}}}});
         check("config-bootstrap", |style| fields("edge-1", &bootstrap, style, false));

@@ -118,7 +118,7 @@ mod tests {
     use gateway_shared::inspect::traffic::Silent;
 
     use super::*;
-    use crate::render::snapshots::{check, check_wide};
+    use crate::render::snapshots::{check, check_wide, documents};
 
     fn flow(kind: &str, namespace: &str, name: &str, port: Option<&str>, [count, errors]: [u64; 2]) -> Flow {
         let (kind, namespace, name) = (kind.to_owned(), namespace.to_owned(), name.to_owned());
@@ -164,6 +164,7 @@ mod tests {
         });
         let history = History::of(&steps);
         check("stats", |style| table(&traffic(), &history, style, false));
+        documents("stats", &traffic());
         check_wide("stats-wide", |style| table(&traffic(), &history, style, true));
         let why = "its Envoy didn't answer within 4 s".to_owned();
         let silent = Traffic { unknown: vec![Silent { proxy: "edge-1".to_owned(), why }], ..Traffic::default() };

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::origins::Identity;
 use crate::xds::table::{ResourceType, Table};
 
 /// Something that may not be known.
@@ -33,6 +34,8 @@ pub struct LiveEvidence {
     pub fleets: BTreeMap<Arc<str>, FleetEvidence>,
     /// The rate limit service; `None` where none is configured.
     pub rate_limits: Option<RateLimitFacts>,
+    /// The objects asked about whose status in the cluster is behind, with the generation that it is about where there is one.
+    pub stale: BTreeMap<Identity, Option<i64>>,
 }
 
 /// The service that counts requests for all proxies, as its control plane knows it.

@@ -9,6 +9,7 @@ pub mod nameable;
 mod origins;
 pub mod provenance;
 pub mod sources;
+pub mod stale;
 pub(super) mod usage;
 
 use std::cell::{OnceCell, RefCell};

@@ -5,8 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::localities::{Locality, localities};
+use crate::api::any_object::AnyObject;
+use crate::api::gateway_api::reference_grant::ReferenceGrant;
 use crate::api::kinds::ObjectKind;
-use crate::api::kubernetes::metadata::ObjectKey;
+use crate::api::kubernetes::metadata::{Object as _, ObjectKey};
+use crate::api::written::Target;
 use crate::resources::Resources;
 use crate::resources::references::named_by;
 use crate::xds::table::{ResourceType, Table};
@@ -38,6 +41,10 @@ pub(super) fn of_all<'t>(
     tables: impl Iterator<Item = (&'t Arc<str>, &'t Table)>,
 ) -> BTreeMap<ObjectKey, Usage> {
     let mut all: BTreeMap<ObjectKey, Usage> = BTreeMap::new();
+    if kind == ObjectKind::ReferenceGrant {
+        let usage = |grant| Usage { users: admitted(grant, resources), ..Usage::default() };
+        return resources.reference_grants().iter().map(|grant| (grant.key(), usage(grant))).collect();
+    }
     // Objects of other groups refer to nothing that matters here.
     for row in ObjectKind::ALL.iter().filter(|row| row.names().group.starts_with("gateway.")) {
         for key in resources.keys(row.names().kind) {
@@ -64,4 +71,26 @@ pub(super) fn of_all<'t>(
         }
     }
     all
+}
+
+/// The objects that refer to something which `grant` lets them. A policy that selects by labels may mean any object of a kind.
+fn admitted(grant: &ReferenceGrant, resources: &Resources) -> Users {
+    let namespace = grant.key().namespace;
+    let known = |group: &str, kind: &str| ObjectKind::named(kind).filter(|kind| kind.names().group == group);
+    let needs_it = |object: &AnyObject| {
+        let targets = if let AnyObject::Written(policy) = object { policy.targets.as_slice() } else { &[] };
+        grant.spec.to.iter().any(|to| {
+            let is_granted = |key: &ObjectKey| {
+                key.namespace == namespace && to.name.as_deref().is_none_or(|name| *name == *key.name)
+            };
+            known(&to.group, &to.kind).is_some_and(|kind| named_by(object, kind).iter().any(is_granted))
+                || targets
+                    .iter()
+                    .any(|target| matches!(target, Target::Selected { kind, .. } if kind.names().1 == to.kind))
+        })
+    };
+    let referrers = grant.spec.from.iter().filter(|from| known(&from.group, &from.kind).is_some()).flat_map(|from| {
+        resources.keys_in(&from.kind, &from.namespace).into_iter().filter_map(|key| resources.get(&from.kind, &key))
+    });
+    referrers.filter(needs_it).map(|object| (object.row(), object.key())).collect()
 }

@@ -52,14 +52,17 @@ impl Selection {
     pub fn new(facts: &Facts<'_>, filter: &Filter, readable: Readable) -> Self {
         let mut selection = Self { readable, ..Self::default() };
         let all = concern::objects(facts, &Filter::default());
-        let known: Vec<(Kind, ObjectKey)> =
-            all.into_iter().filter(|(kind, key)| selection.readable.has(*kind, key)).collect();
+        let known: Vec<(Kind, ObjectKey)> = all
+            .into_iter()
+            .filter(|(kind, key)| !matches!(kind, Kind::Used(_)) && selection.readable.has(*kind, key))
+            .collect();
         for (kind, key) in &known {
             selection.hang(facts, *kind, key);
         }
         if *filter != Filter::default() {
             // What has no namespace is in every one, and would bring everything along.
-            let is_meant = |kind: Kind| !filter.objects.is_empty() || kind.is_namespaced();
+            let is_meant =
+                |kind: Kind| !filter.objects.is_empty() || kind.is_namespaced() && !matches!(kind, Kind::Used(_));
             let asked = concern::objects(facts, filter).into_iter().filter(|(kind, _)| is_meant(*kind));
             let start: BTreeSet<Part> = asked
                 .filter(|(kind, key)| selection.readable.has(*kind, key))

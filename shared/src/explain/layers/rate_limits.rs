@@ -92,6 +92,7 @@ mod tests {
             infra: Known::unknown("nobody asked"),
         };
         let live = LiveEvidence {
+            stale: [].into(),
             fleets: BTreeMap::from([(Arc::from("infra/edge"), fleet)]),
             rate_limits: Some(RateLimitFacts { connected, refused: None, fail_closed }),
         };

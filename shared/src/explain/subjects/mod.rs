@@ -1,5 +1,6 @@
 //! What is asked about: each kind of object and how its layers are put together.
 
+pub(super) mod effective_policies;
 mod extension;
 pub(super) mod gateway;
 pub(super) mod gateway_class;
@@ -12,9 +13,9 @@ mod target;
 pub(super) mod used;
 pub(super) mod written;
 
-use super::facts::Facts;
+use super::facts::{Facts, sources, stale};
 use super::question::Kind;
-use super::report::Layer;
+use super::report::{Layer, Subject};
 use crate::api::kubernetes::metadata::ObjectKey;
 use crate::gatewayapi::decision::ParentDecision;
 use crate::gatewayapi::engine::assembly::RouteId;
@@ -36,4 +37,13 @@ pub(super) fn layers(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> Option<V
         // Who uses it has to be known first.
         Kind::Used(_) => None,
     }
+}
+
+/// `layers` with what is amiss where their object is kept: in its file, or in the cluster.
+pub(super) fn at_the_source(facts: &Facts<'_>, subject: &Subject, layers: Vec<Layer>) -> Vec<Layer> {
+    let mut layers = sources::needing(facts, subject, sources::remarked(facts, subject, layers));
+    if let Some(attachment) = layers.first_mut() {
+        attachment.findings.extend(stale::finding(facts, subject));
+    }
+    layers
 }

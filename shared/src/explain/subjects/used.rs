@@ -12,10 +12,12 @@ use crate::explain::certificate::in_pem;
 use crate::explain::facts::provenance::{Pieces, Provenance};
 use crate::explain::facts::usage::{BACKENDS, Usage, Users};
 use crate::explain::facts::{Facts, concern, provenance, reference_at};
+use crate::explain::findings::BACKEND_INVALID;
 use crate::explain::layers::{delivery, snapshot, warming};
 use crate::explain::question::Kind;
-use crate::explain::report::{Finding, Layer, LayerName, Severity, Subject};
+use crate::explain::report::{Finding, Layer, LayerName, Severity, Subject, UNUSED};
 use crate::explain::words::{age, count, list};
+use crate::gatewayapi::status::backend::backend_status;
 use crate::resources::references::named_at;
 
 /// The kinds of which an agent in a cluster reads those alone that something refers to.
@@ -28,7 +30,7 @@ pub(in crate::explain) fn layers(facts: &Facts<'_>, kind: ObjectKind, key: &Obje
     let used = usages.get(key).filter(|usage| !usage.users.is_empty());
     let Some(Usage { users, clusters, is_shared, endpoints }) = used else {
         let may_be_there = facts.live.is_some() && READ_BY_NAME.contains(&kind);
-        return (object.is_some() || may_be_there).then(idle);
+        return (object.is_some() || may_be_there).then(|| idle(object.and_then(|object| own_fault(facts, &object))));
     };
     let object = object?;
     let subject = facts.subject(kind.names().kind, key);
@@ -65,10 +67,19 @@ pub(in crate::explain) fn layers(facts: &Facts<'_>, kind: ObjectKind, key: &Obje
 }
 
 /// The layers of an object that nothing refers to.
-fn idle() -> Vec<Layer> {
+fn idle(fault: Option<Finding>) -> Vec<Layer> {
     let behind = LayerName::ALL.into_iter().skip(1).map(|name| Layer::unknown(name, "nothing came of it"));
-    let attachment = Layer::yes(LayerName::Attachment, "nothing that is served here refers to it");
-    std::iter::once(attachment).chain(behind).collect()
+    let unfit = fault.map(|fault| Layer::no(LayerName::Ir, fault.cause.clone(), vec![fault]));
+    let behind = behind.skip(usize::from(unfit.is_some()));
+    std::iter::once(Layer::yes(LayerName::Attachment, UNUSED)).chain(unfit).chain(behind).collect()
+}
+
+/// What the status of an object holds against it, whether it is used or not.
+fn own_fault(facts: &Facts<'_>, object: &AnyObject) -> Option<Finding> {
+    let AnyObject::Backend(backend) = object else { return None };
+    let status = backend_status(&facts.outcome.resources, &facts.outcome.config, backend);
+    let refusal = status.conditions.into_iter().find(|condition| condition.r#type != "Accepted")?;
+    Some(BACKEND_INVALID.found(facts.subject(object.row().names().kind, &object.key()), refusal.message))
 }
 
 fn in_words(facts: &Facts<'_>, told: &Users, untold: usize) -> String {

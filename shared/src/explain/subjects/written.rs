@@ -1,4 +1,4 @@
-//! An object of a kind that isn't built yet: what it is attached to, what is closed because of it, and what has no effect.
+//! A policy, or an object of an extension server: what it is attached to, what is closed because of it, and what has no effect.
 
 use super::{extension, target};
 use crate::api::gateway_api::references::ParentReference;
@@ -84,8 +84,7 @@ fn became(facts: &Facts<'_>, object: &Written) -> Layer {
         _ => {
             let decisions = decisions(&facts.outcome.translation, object);
             let overridden = decisions.filter_map(|decision| decision.overridden.as_deref()).next();
-            let words = overridden
-                .map_or_else(|| "nothing is closed because of it".to_owned(), |by| format!("overridden: {by}"));
+            let words = overridden.map_or_else(|| "it is in force".to_owned(), |by| format!("overridden: {by}"));
             Layer { findings, ..Layer::yes(LayerName::Ir, words) }
         }
     }

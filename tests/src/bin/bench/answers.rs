@@ -14,6 +14,8 @@ use gateway_shared::proto::v1::{
 };
 use gateway_shared::trace::request::Request;
 use gateway_tests::agent::{self, Agent};
+use gateway_tests::envoy;
+use gateway_tests::host::Host;
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 
@@ -31,8 +33,47 @@ pub(super) fn measure(size: usize) -> anyhow::Result<()> {
     documents.extend((0..size).flat_map(|index| [route(index, "v"), service(index), slice(index, 0)]));
     let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
     tokio::runtime::Runtime::new()?.block_on(ask(&documents, size))?;
+    with_envoy(&documents, size)?;
     from_files(&documents, size)?;
     from_exec_to_exit()
+}
+
+/// Whole commands, with an agent that runs a real Envoy: what that takes to answer is in these times.
+fn with_envoy(documents: &[&str], size: usize) -> anyhow::Result<()> {
+    let Some(envoy) = envoy::binary() else { return Ok(()) };
+    let program = std::env::current_exe()?;
+    let agent = program.with_file_name("agent_under_test");
+    let manifests = documents.join("\n---\n").replacen(r#""port":80"#, &format!(r#""port":{}"#, envoy::free_port()), 1);
+    let runtime = tokio::runtime::Runtime::new()?;
+    let _within = runtime.enter();
+    let host = Host::start(&agent.to_string_lossy(), &envoy, &[&manifests]);
+    let timed = |words: &str| {
+        let (mut plugin, started) = (Command::new(program.with_file_name("kubectl-gateway")), Instant::now());
+        let output = plugin.args(words.split(' ')).args(["-n", "bench", "--agent", &host.api()]).output()?;
+        ensure!(output.status.success(), "{words}: {}", String::from_utf8_lossy(&output.stderr));
+        Ok(started.elapsed())
+    };
+    let started = Instant::now();
+    while let Err(error) = timed("explain httproute/r1") {
+        ensure!(started.elapsed() < Duration::from_mins(2), "nothing serves: {error}");
+        std::thread::sleep(Duration::from_secs(1));
+    }
+    println!("\n{size} routes in a real Envoy, from exec to exit");
+    for words in [
+        "explain httproute/r1",
+        "status",
+        "proxies",
+        "log-level",
+        "config listener",
+        "config route",
+        "config cluster",
+        "config endpoint",
+        "ir",
+        "stats --for 1s",
+    ] {
+        print(words, &mut (0..ROUNDS_FROM_FILES).map(|_| timed(words)).collect::<anyhow::Result<Vec<_>>>()?)?;
+    }
+    Ok(())
 }
 
 /// Starts the plugin for its shortest answer, beside a program that does nothing at all.
@@ -76,7 +117,7 @@ fn from_files(documents: &[&str], size: usize) -> anyhow::Result<()> {
 
 fn print(question: &str, times: &mut [Duration]) -> anyhow::Result<()> {
     let slowest = times.iter().max().copied().context("it was asked")?;
-    println!("{question:>16}  {:>7.1} ms  slowest {:>7.1} ms", millis(median(times)), millis(slowest));
+    println!("{question:>20}  {:>7.1} ms  slowest {:>7.1} ms", millis(median(times)), millis(slowest));
     Ok(())
 }
 
@@ -95,7 +136,7 @@ async fn ask(documents: &[&str], size: usize) -> anyhow::Result<()> {
     let request = serde_json::to_vec(&request)?;
     println!("\n{size} routes, asked of a warm agent");
     let mut inspect = InspectClient::connect(agent.api()).await?.max_decoding_message_size(256 << 20);
-    let backend = || Target { kind: "Service".to_owned(), ..target() };
+    let backend = || Target { kind: "Service".to_owned(), name: Some(format!("s{}", size / 2)), ..target() };
     let changed = vec![route(size / 2, "w").into_bytes()];
     let questions = [
         "explain, wait",

@@ -1,0 +1,33 @@
+//! `--watch`: the same question again and again.
+
+use std::time::Duration;
+
+use crate::exit::{Failure, Outcome};
+use crate::render::printer::Printer;
+
+/// The pause between two questions.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// Has each answer shown beside the one before, beginning with `last`, until nobody reads it any more. An agent that doesn't answer for
+/// a while, since it restarts, is waited for.
+pub(super) fn watch<T>(
+    mut last: T,
+    ask: impl Fn() -> Result<T, Failure>,
+    show: impl Fn(&T, &T, &mut Printer<'_>) -> Result<(), Failure>,
+    printer: &mut Printer<'_>,
+) -> Outcome {
+    let mut is_silent = false;
+    loop {
+        std::thread::sleep(PAUSE);
+        let answer = ask();
+        match (&answer, std::mem::replace(&mut is_silent, answer.is_err())) {
+            (Err(failure), false) => printer.warning(&format!("{failure}; what was shown may be old, asking again")),
+            (Ok(_), true) => printer.note("the agent answers again"),
+            _ => {}
+        }
+        if let Ok(answer) = answer {
+            show(&last, &answer, printer)?;
+            last = answer;
+        }
+    }
+}

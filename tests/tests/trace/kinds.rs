@@ -1,0 +1,164 @@
+//! What the commands say of policies and of what is merely used; how they are narrowed down; what they never give away.
+
+use std::io::{self, Write};
+use std::sync::mpsc;
+use std::time::Duration;
+
+use gateway_tests::agent::Agent;
+use kubectl_gateway::exit::Exit;
+use kubectl_gateway::render::style::Environment;
+use serde_json::{Value, json};
+
+use super::commands::told;
+use super::frame;
+use super::live::route;
+
+fn policy(kind: &str, name: &str, target: &str, asks: &str) -> String {
+    format!(
+        "---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: {kind}
+metadata: {{name: {name}, namespace: n}}
+spec: {{targetRefs: [{{group: gateway.networking.k8s.io, {target}}}], {asks}}}
+"
+    )
+}
+
+#[tokio::test]
+async fn the_policy_that_counts_is_told_with_what_it_overrides_and_is_merged_with() {
+    let traffic = |name, target, asks| policy("BackendTrafficPolicy", name, target, asks);
+    let manifests = frame(8080, 1)
+        + &["plain", "own", "both"].map(|name| route(name, "echo")).concat()
+        + &traffic("all", "kind: Gateway, name: edge", "useClientProtocol: true")
+        + &traffic("own", "kind: HTTPRoute, name: own", "retry: {numRetries: 3}")
+        + &traffic("both", "kind: HTTPRoute, name: both", "retry: {numRetries: 4}, mergeType: JSONMerge");
+    let agent = Agent::start(&[&manifests]).await;
+    let inherited = json!(["all", null, null, {"useClientProtocol": true}]);
+    let own = json!(["own", null, "all", {"retry": {"numRetries": 3}}]);
+    let both = json!(["both", "all", null, {"retry": {"numRetries": 4}, "useClientProtocol": true}]);
+    for (object, wanted) in [
+        ("gateway/edge", json!([inherited])),
+        ("httproute/plain", json!([inherited])),
+        ("httproute/own", json!([own])),
+        ("httproute/both", json!([both])),
+        ("backendtrafficpolicy/all", json!([inherited, both, own])),
+    ] {
+        let (_, text) = told(agent.api(), &format!("explain {object} -n n -o json")).await;
+        let report: Value = serde_json::Deserializer::from_str(&text).into_iter().next().unwrap().unwrap();
+        let gist = |it: &Value| {
+            json!([it["policy"]["name"], it["mergedWith"]["name"], it["overrides"][0]["name"], it["settings"]])
+        };
+        assert_eq!(report["policies"].as_array().unwrap().iter().map(gist).collect::<Value>(), wanted, "{object}");
+    }
+}
+
+#[tokio::test]
+async fn namespaces_and_labels_narrow_every_list_and_kinds_without_a_status_are_listed() {
+    let elsewhere = "apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: side, namespace: m, labels: {team: m}}
+spec: {gatewayClassName: eg, listeners: [{name: web, port: 8081, protocol: HTTP}]}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: ReferenceGrant
+metadata: {name: idle, namespace: m}
+spec: {from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: n}], to: [{group: '', kind: Service}]}";
+    let agent = Agent::start(&[&frame(8080, 1), elsewhere]).await;
+    let folder = tempfile::tempdir().unwrap();
+    gateway_tests::agent::write(folder.path(), "all.yaml", &[&frame(8080, 1), elsewhere]);
+    for command in ["status gateway", "proxies", "snapshot", "graph", &format!("ir -f {}", folder.path().display())] {
+        for (flags, wanted) in [("-A", [true, true]), ("-n n", [true, false]), ("-A -l team=m", [false, true])] {
+            let (_, text) = told(agent.api(), &format!("{command} {flags} -o json")).await;
+            assert_eq!(["edge\"", "side\""].map(|name| text.contains(name)), wanted, "{command} {flags}: {text}");
+        }
+    }
+    let (_, text) = told(agent.api(), "status -A").await;
+    for kind in ["HTTPRouteFilter", "ReferenceGrant"] {
+        assert!(text.lines().any(|line| line.starts_with(kind) && line.contains("unused")), "{text}");
+    }
+    assert_eq!(told(agent.api(), "explain referencegrant -A").await.0, Exit::Fine);
+    for (words, wanted, says) in [
+        ("explain gateway/edge gateway/nope -A", Exit::Problem, "there is no Gateway nope"),
+        ("proxies nope -A", Exit::Undetermined, "explain gateway/nope -A"),
+        ("stats gateway/edge -A", Exit::Usage, "with -n"),
+    ] {
+        let (exit, text) = told(agent.api(), words).await;
+        assert!(exit == wanted && text.contains(says), "{words}: {text}");
+    }
+}
+
+#[tokio::test]
+async fn what_is_broken_is_listed_with_its_kind_though_nothing_uses_it() {
+    let backends = [("unread", "ip: {address: 999.1.1.1, port: 80}"), ("unfit", "fqdn: {hostname: 1.2.3.4, port: 80}")];
+    let [unread, unfit] = backends.map(|(name, endpoint)| {
+        format!(
+            "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: Backend
+metadata: {{name: {name}, namespace: n}}
+spec: {{endpoints: [{{{endpoint}}}]}}"
+        )
+    });
+    let agent = Agent::start(&[&frame(8080, 1), &unread, &unfit]).await;
+    let (exit, text) = told(agent.api(), "status backend -n n").await;
+    assert!(exit == Exit::Problem && text.contains("2 broken") && text.contains("EGX-2202"), "{text}");
+}
+
+#[tokio::test]
+async fn no_secret_is_printed_or_recorded_and_an_archive_agrees_with_what_it_was_made_of() {
+    let keys = "apiKeyAuth: {credentialRefs: [{name: keys}], extractFrom: [{headers: [x-key]}]}, \
+                authorization: {rules: [{action: Allow, principal: {headers: [{name: x-token, values: [sesame]}]}}]}";
+    let manifests = frame(8080, 1)
+        + &route("home", "echo")
+        + &policy("SecurityPolicy", "keys", "kind: HTTPRoute, name: home", keys)
+        + "---\n{apiVersion: v1, kind: Secret, metadata: {name: keys, namespace: n}, stringData: {ann: sesame}}\n";
+    let agent = Agent::start(&[&manifests]).await;
+    let folder = tempfile::tempdir().unwrap();
+    let [file, archive] = ["all.yaml", "b.tar.gz"].map(|name| folder.path().join(name).display().to_string());
+    std::fs::write(&file, manifests).unwrap();
+    assert_eq!(told(agent.api(), &format!("bundle -f {file} -o {archive}")).await.0, Exit::Fine);
+
+    let gives_away = |text: &str| text.contains("sesame") || text.contains("c2VzYW1l");
+    let unpacked = std::process::Command::new("tar").args(["-xzOf", &archive]).output().unwrap().stdout;
+    let unpacked = String::from_utf8_lossy(&unpacked);
+    assert!(unpacked.contains("x-key") && !gives_away(&unpacked), "{unpacked}");
+    for words in [&format!("ir -f {file}"), "explain httproute/home -n n -o wide"] {
+        let (_, text) = told(agent.api(), words).await;
+        assert!(text.contains("x-key") && !gives_away(&text), "{text}");
+    }
+    assert!(gives_away(&told(agent.api(), &format!("ir -f {file} --show-secrets")).await.1));
+
+    let same = told(agent.api(), &format!("diff -f {file} --against {archive} -o name")).await;
+    assert_eq!(same, (Exit::Fine, String::new()));
+}
+
+/// A pipe that breaks when its reader has gone.
+struct Pipe(mpsc::Sender<String>);
+
+impl Write for Pipe {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.send(String::from_utf8_lossy(bytes).into_owned()).map_err(|_| io::ErrorKind::BrokenPipe)?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn who_watches_is_told_of_what_changes_alone() {
+    let agent = Agent::start(&[&(frame(8080, 1) + &route("first", "gone"))]).await;
+    let words = format!("kubectl-gateway status httproute -n n -w -o name --agent {}", agent.api());
+    let (words, (pipe, lines)) = (words.split(' ').map(Into::into).collect(), mpsc::channel());
+    let watching = std::thread::spawn(move || {
+        kubectl_gateway::run(words, &Environment::default(), &mut io::empty(), &mut Pipe(pipe), &mut io::sink())
+    });
+    let next = || lines.recv_timeout(Duration::from_secs(30)).unwrap();
+    assert!(next().ends_with("/first\n"));
+    agent.write("more.yaml", &[&route("second", "gone")]);
+    let told = next();
+    assert!(told.ends_with("/second\n") && !told.contains("first"), "{told}");
+    drop(lines);
+    agent.write("more.yaml", &[&route("third", "gone")]);
+    watching.join().unwrap();
+}
