@@ -1,5 +1,7 @@
 //! What an object would change: the fields in which what is wanted differs from what is there.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
 /// One field that differs.
@@ -27,6 +29,7 @@ pub fn changes(before: &Value, after: &Value) -> Vec<Change> {
 
 fn compare(path: &str, before: &Value, after: &Value, found: &mut Vec<Change>) {
     match (before, after) {
+        (before, after) if before == after => {}
         (Value::Object(old), Value::Object(new)) => {
             let keys = old.keys().chain(new.keys().filter(|key| !old.contains_key(*key)));
             for key in keys.filter(|key| counts(path, key)) {
@@ -35,19 +38,13 @@ fn compare(path: &str, before: &Value, after: &Value, found: &mut Vec<Change>) {
             }
         }
         (Value::Array(old), Value::Array(new)) if named(old) && named(new) => {
-            let names = || old.iter().chain(new).filter_map(name);
-            let mut seen: Vec<&str> = Vec::new();
-            for name in names() {
-                if seen.contains(&name) {
-                    continue;
-                }
-                seen.push(name);
-                let find = |list: &[Value]| list.iter().find(|item| self::name(item) == Some(name)).cloned();
-                let (old, new) = (find(old).unwrap_or_default(), find(new).unwrap_or_default());
-                compare(&format!("{path}[{name}]"), &old, &new, found);
+            let (mut was, mut will) = (by_name(old), by_name(new));
+            // A name that comes again finds nothing on either side.
+            for name in old.iter().chain(new).filter_map(name) {
+                let [old, new] = [&mut was, &mut will].map(|items| items.remove(name).unwrap_or(&Value::Null));
+                compare(&format!("{path}[{name}]"), old, new, found);
             }
         }
-        (before, after) if before == after => {}
         (Value::Array(old), Value::Array(new)) if old.len() == new.len() && new.iter().all(Value::is_object) => {
             for (index, (old, new)) in old.iter().zip(new).enumerate() {
                 compare(&format!("{path}[{index}]"), old, new, found);
@@ -80,6 +77,11 @@ fn counts(path: &str, key: &str) -> bool {
 /// Whether every item of a list has a name to find it by.
 fn named(list: &[Value]) -> bool {
     !list.is_empty() && list.iter().all(|item| name(item).is_some())
+}
+
+/// The first item of each name.
+fn by_name(list: &[Value]) -> BTreeMap<&str, &Value> {
+    list.iter().rev().filter_map(|item| Some((name(item)?, item))).collect()
 }
 
 fn name(item: &Value) -> Option<&str> {

@@ -80,7 +80,7 @@ pub(crate) async fn every_command(cluster: Arc<Cluster>) -> anyhow::Result<()> {
         ensure!(said.out.contains(told), "{command} of the archive says {}: {}{}", said.code, said.out, said.err);
     }
     let theirs = folder.path().join("theirs.tar.gz").display().to_string();
-    user.run(&["gateway", "bundle", "-n", mine, "-o", &theirs]).await?;
+    user.run(&["gateway", "bundle", "-o", &theirs]).await?;
     let said = user.say(&["gateway", "status", "-A", "--from", &theirs]).await?;
     ensure!(said.out.contains(mine) && !said.out.contains(other), "their archive has {}{}", said.out, said.err);
     for (who, sees_all) in [(&cluster.kubectl, true), (&user, false)] {

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use envoy_types::pb::envoy::config::listener::v3::filter::ConfigType;
 use envoy_types::pb::envoy::config::listener::v3::listener_filter::ConfigType as ListenerFilterConfig;
 use envoy_types::pb::envoy::config::listener::v3::{Filter, FilterChain, Listener};
-use envoy_types::pb::envoy::config::route::v3::RouteConfiguration;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_connection_manager::RouteSpecifier;
 use envoy_types::pb::envoy::extensions::filters::network::tcp_proxy::v3::TcpProxy;
@@ -29,6 +28,27 @@ pub(crate) struct Index {
     pub(super) hosts: BTreeMap<String, (String, String)>,
 }
 
+/// Envoy's `RouteConfiguration` as far as names go: all else is skipped, which is most of it.
+#[derive(prost::Message)]
+struct Hosts {
+    #[prost(message, repeated, tag = "2")]
+    virtual_hosts: Vec<Host>,
+}
+
+#[derive(prost::Message)]
+struct Host {
+    #[prost(string, tag = "1")]
+    name: String,
+    #[prost(message, repeated, tag = "3")]
+    routes: Vec<Route>,
+}
+
+#[derive(prost::Message)]
+struct Route {
+    #[prost(string, tag = "14")]
+    name: String,
+}
+
 impl Index {
     /// The index of `table`.
     pub(in crate::explain) fn of(table: &Table) -> Self {
@@ -50,7 +70,7 @@ impl Index {
             }
         }
         for resource in table.of(ResourceType::Route).iter() {
-            let Ok(configuration) = RouteConfiguration::decode(resource.body.as_ref()) else { continue };
+            let Ok(configuration) = Hosts::decode(resource.body.as_ref()) else { continue };
             for host in configuration.virtual_hosts {
                 let place = (resource.name.to_string(), host.name);
                 index.hosts.extend(host.routes.into_iter().map(|route| (route.name, place.clone())));

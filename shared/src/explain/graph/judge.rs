@@ -10,9 +10,9 @@ use super::part::{Backend, Part};
 use super::selection::Readable;
 use crate::api::gateway_api::gateway::listener::Listener;
 use crate::api::kubernetes::metadata::ObjectKey;
-use crate::explain::explain;
 use crate::explain::facts::{Facts, value_at};
-use crate::explain::question::{Kind, Question};
+use crate::explain::layers;
+use crate::explain::question::Kind;
 use crate::explain::report::{Layer, LayerName, Report, Subject};
 use crate::explain::status::{Row, State, row};
 use crate::explain::subjects::rule::Reference;
@@ -123,7 +123,7 @@ impl<'f> Judge<'f> {
         if let Some(known) = self.reports.borrow().get(&id) {
             return Rc::clone(known);
         }
-        let report = Rc::new(explain(&Question { kind, key: key.clone(), all: true }, self.facts));
+        let report = Rc::new(Report::new(self.facts.subject_of(kind, key), layers(self.facts, kind, key), true));
         self.reports.borrow_mut().insert(id, Rc::clone(&report));
         report
     }

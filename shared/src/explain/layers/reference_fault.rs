@@ -73,7 +73,8 @@ fn findings<'f>(
     faults: impl Iterator<Item = &'f RouteFault>,
     make: impl Fn(&RouteFault, Option<Reference>) -> Option<Finding>,
 ) -> Vec<Finding> {
-    let manifest = facts.route_manifest(route.kind, &route.key);
+    // Most routes have no fault, and writing one out takes longer than all else that is asked of it.
+    let manifest = std::cell::LazyCell::new(|| facts.route_manifest(route.kind, &route.key));
     let mut found = Vec::new();
     for fault in faults {
         let reference = reference(&manifest, &fault.diagnostic.path.to_string(), &route.key.namespace);
