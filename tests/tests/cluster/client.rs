@@ -105,7 +105,7 @@ async fn first_page(who: &Kubectl) -> anyhow::Result<String> {
 
 /// What would come of a manifest is told to who may apply it.
 async fn previews(cluster: &Cluster, user: &Kubectl, namespace: &str) -> anyhow::Result<()> {
-    let mistyped = route(namespace, "home", "1").replace("name: echo", "name: ecko");
+    let mistyped = route(namespace, "home", "one").replace("name: echo", "name: ecko");
     let warns = async |who: &Kubectl| {
         for command in ["diff", "analyze"] {
             let said = who.say_with(&["gateway", command, "-f", "-", "--against", "cluster"], &mistyped).await?;
