@@ -16,6 +16,7 @@ const MAKERS: &[(&str, &str)] = &[
     ),
     ("shared/src/xds/extension_hooks/routes.rs", "the pieces of a route configuration were judged, whoever made them"),
     ("shared/src/xds/tied_routes.rs", "a listener that was judged is given a name to ask for"),
+    ("shared/src/preview/served.rs", "parts of two route configurations are compared, and never served"),
 ];
 
 #[test]

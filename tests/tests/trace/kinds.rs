@@ -128,7 +128,8 @@ async fn no_secret_is_printed_or_recorded_and_an_archive_agrees_with_what_it_was
     assert!(gives_away(&told(agent.api(), &format!("ir -f {file} --show-secrets")).await.1));
 
     let same = told(agent.api(), &format!("diff -f {file} --against {archive} -o name")).await;
-    assert_eq!(same, (Exit::Fine, String::new()));
+    let note = "taken for granted: values of Secrets stay as they were: an archive doesn't have them\n";
+    assert_eq!(same, (Exit::Fine, note.to_owned()));
 }
 
 /// A pipe that breaks when its reader has gone.
