@@ -3,7 +3,7 @@
 use gateway_tests::client::get;
 use gateway_tests::manifests::http_route;
 
-use crate::Serving;
+use crate::{Serving, with_policy, with_settings};
 
 const ROUTE: &str = "  rules: [{backendRefs: [{name: cart, port: 80}]}]";
 
@@ -65,4 +65,32 @@ spec:
         |status| format!("ancestors: [{{conditions: [{{type: Accepted}}, {{type: Programmed, status: '{status}'}}]}}]");
     serving.agent.expect_status("EnvoyPatchPolicy", "infra/good", &programmed("True")).await;
     serving.agent.expect_status("EnvoyPatchPolicy", "infra/bad", &programmed("False")).await;
+}
+
+#[tokio::test]
+async fn a_dynamic_module_runs_and_one_that_is_not_registered_closes_its_route() {
+    let folder = tempfile::tempdir().unwrap();
+    let (source, library) =
+        (concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/dynamic_module.c"), folder.path().join("libmark.so"));
+    assert!(
+        std::process::Command::new("cc")
+            .args(["-shared", "-fPIC", source, "-o"])
+            .arg(&library)
+            .status()
+            .unwrap()
+            .success()
+    );
+    let source = format!("{{type: Local, local: {{path: '{}'}}}}", library.display());
+    let gateway = with_settings(&format!("dynamicModules: [{{name: mark, source: {source}}}]"));
+    let with = |name| {
+        with_policy("EnvoyExtensionPolicy", name, &format!("  dynamicModule: [{{name: {name}, filterName: stamp}}]"))
+    };
+    let Some(serving) =
+        Serving::with_gateway(&gateway, &[&with("mark"), &with("other"), &http_route("checkout", ROUTE)]).await
+    else {
+        return;
+    };
+    assert_eq!(serving.ask(&get("mark.example.com/")).await.seen_header("x-module").as_deref(), Some("stamp"));
+    assert_eq!(serving.ask(&get("shop.example.com/")).await.seen_header("x-module"), None);
+    assert_eq!(get("other.example.com/").of(serving.port).await.unwrap().status, 500);
 }

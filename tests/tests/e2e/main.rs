@@ -14,6 +14,7 @@ mod endpoints;
 mod extension_server;
 mod extensions;
 mod faults;
+mod geo_ip;
 mod grpc;
 mod guards;
 mod https;
@@ -108,6 +109,22 @@ impl Serving {
         self.ask(serves).await;
         ask.of(self.port).await.map_or(0, |answer| answer.status)
     }
+}
+
+/// The Gateway for [`Serving::with_gateway`], and an EnvoyProxy of its own with this `spec`.
+fn with_settings(spec: &str) -> String {
+    let reference = "  infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: edge}}";
+    let gateway =
+        GATEWAY.replace("port: 8080", "port: PORT").replace("  listeners:", &format!("{reference}\n  listeners:"));
+    format!(
+        "{gateway}
+---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyProxy
+metadata: {{name: edge, namespace: infra}}
+spec: {{{spec}}}
+"
+    )
 }
 
 /// A policy of this kind on the HTTPRoute `name`, which takes requests for `name.example.com`.
