@@ -171,6 +171,7 @@ impl Agent {
         let readers = Readers {
             snapshots: snapshots.clone(),
             latest: translated,
+            cache: translation::SharedCache::default(),
             journal: journal.clone(),
             metrics: metrics.clone(),
             xds_metrics,
@@ -193,7 +194,7 @@ impl Agent {
             witnesses: witnesses(&settings, cluster.as_ref(), &snapshots, &ledger, host.as_ref(), peers)
                 .with_rate_limits(rate_limits),
             journal,
-            previews: Previews::new(Arc::clone(&config), client.clone()),
+            previews: Previews::new(Arc::clone(&config), readers.cache.clone(), client.clone()),
             authors: cluster.as_ref().map_or(Authors::Files, |Cluster { client, seen, .. }| Authors::Cluster {
                 client: client.clone(),
                 seen: seen.clone(),

@@ -79,14 +79,14 @@ pub struct HeldBack {
 }
 
 /// What is kept between runs, for one [`Config`].
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Cache {
     translation: translate::Cache,
     fleets: BTreeMap<Arc<str>, FleetCache>,
 }
 
 /// What is kept for one fleet.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct FleetCache {
     ir: Arc<ir::xds::Xds>,
     xds: xds::Cache,
@@ -95,7 +95,7 @@ struct FleetCache {
 }
 
 /// What is kept of a fleet that extension servers are asked about.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Extensions {
     /// What they are asked about now. What is newer waits until they are through with it: otherwise a stream of changes would
     /// be faster than they are, and nothing would ever be served.

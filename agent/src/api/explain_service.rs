@@ -132,13 +132,15 @@ impl ExplainService {
         nameable: Nameable,
         make: impl FnOnce(&Facts<'_>) -> Result<T, Status> + Send + 'static,
     ) -> Result<T, Status> {
+        // While proxies write their answers.
+        let loaded = Arc::clone(&translated.loaded);
+        let sources = tokio::task::spawn_blocking(move || sources(&loaded));
         let mut live = self.witnesses.gather(&translated.outcome, &concern).await;
         live.stale = self.authors.stale(&translated.outcome, &self.journal, objects);
-        let sources = sources(&translated.loaded);
+        let broke_off = |broken| Status::internal(format!("the answer broke off: {broken}"));
+        let sources = sources.await.map_err(broke_off)?;
         let moment = Moment { translated, sources, live };
-        tokio::task::spawn_blocking(move || make(&moment.facts().naming(nameable)))
-            .await
-            .map_err(|broken| Status::internal(format!("the answer broke off: {broken}")))?
+        tokio::task::spawn_blocking(move || make(&moment.facts().naming(nameable))).await.map_err(broke_off)?
     }
 
     /// Where a request goes, for `visitor`, who isn't shown it like this yet; and the Gateway it goes to.

@@ -12,7 +12,7 @@ use gateway_shared::explain::question::{Kind, Question};
 use gateway_shared::explain::report::Subject;
 use gateway_shared::explain::{proxies, resolve};
 use gateway_shared::inspect::levels::{LogLevelList, requests};
-use gateway_shared::inspect::representation::representation;
+use gateway_shared::inspect::representation;
 use gateway_shared::inspect::resources::{self, ResourceList};
 use gateway_shared::inspect::traffic::{Sample, Silent};
 use gateway_shared::proto::v1::inspect_server::{Inspect, InspectServer};
@@ -209,8 +209,7 @@ impl Inspect for InspectService {
         visitor.needs(&Right::every_secret()).await?;
         let translated = self.known.translated().await?;
         let fleets = self.fleets(&translated, &gateway, &selector, &visitor).await?;
-        let document = representation(&translated.outcome.translation, Some(&fleets))
-            .map_err(|error| Status::internal(format!("it can't be written as JSON: {error}")))?;
+        let document = representation::of_fleets(&translated.outcome.translation, Some(&fleets));
         Ok(Response::new(RepresentationResponse { representation: json(&document)? }))
     }
 

@@ -47,7 +47,7 @@ pub fn serve(
     let ended = stop.clone().cancelled_owned();
     let server = Server::builder().add_routes(answers(service, tasks, stop));
     let Some(directory) = certificates else {
-        let connections = TcpIncoming::from(listener);
+        let connections = TcpIncoming::from(listener).with_nodelay(Some(true));
         tasks.spawn(async move { report(server.serve_with_incoming_shutdown(connections, ended).await) });
         return Ok(());
     };

@@ -7,7 +7,7 @@ use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::config::Config;
 use gateway_shared::explain::question::{Kind, Question};
-use gateway_shared::preview::preview;
+use gateway_shared::preview::preview_with;
 use gateway_shared::preview::report::Preview;
 use gateway_shared::resources::decode;
 use kube::Client;
@@ -17,12 +17,13 @@ use tonic::Status;
 
 use crate::access::{Visitor, naming, previewing};
 use crate::provider::kube::unread_secrets;
-use crate::translation::Translated;
+use crate::translation::{SharedCache, Translated};
 
-/// Makes previews, one at a time: each is two translations of everything.
+/// Makes previews, one at a time: each may translate everything anew.
 #[derive(Clone)]
 pub struct Previews {
     config: Arc<Config>,
+    cache: SharedCache,
     /// Where Secrets are that nothing refers to yet; `None` outside of a cluster.
     client: Option<Client>,
     room: Arc<Semaphore>,
@@ -35,10 +36,10 @@ impl fmt::Debug for Previews {
 }
 
 impl Previews {
-    /// Previews of an agent that translates with `config`.
+    /// Previews of an agent that translates with `config` and `cache`.
     #[must_use]
-    pub fn new(config: Arc<Config>, client: Option<Client>) -> Self {
-        Self { config, client, room: Arc::new(Semaphore::new(1)) }
+    pub fn new(config: Arc<Config>, cache: SharedCache, client: Option<Client>) -> Self {
+        Self { config, cache, client, room: Arc::new(Semaphore::new(1)) }
     }
 
     /// What would come of `objects`, each as JSON, as far as `visitor` may know it.
@@ -62,8 +63,10 @@ impl Previews {
             unread_secrets(client, &objects, &before).await.into_iter().for_each(|secret| before.insert(secret));
         }
         let _room = self.room.acquire().await.map_err(|_| Status::unavailable("the agent ends"))?;
-        let config = Arc::clone(&self.config);
-        let made = tokio::task::spawn_blocking(move || preview(&before, &objects, &config, &nameable)).await;
+        let (config, cache) = (Arc::clone(&self.config), self.cache.clone());
+        let made =
+            tokio::task::spawn_blocking(move || preview_with(cache.copy(), &before, &objects, &config, &nameable))
+                .await;
         let made = made.map_err(|broken| Status::internal(format!("the answer broke off: {broken}")))?;
         previewing::covered(made, visitor).await
     }

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Empty, Limited};
+use hyper::body::Incoming;
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::HOST;
 use hyper::{Method, Request, StatusCode};
@@ -12,8 +13,14 @@ use kube::api::Portforwarder;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-/// The most that is read of one answer, in bytes. Clusters with two endpoints take about 2 kB each.
+/// The most that is read of one answer, in bytes.
 const BYTES: usize = 64 * 1024 * 1024;
+
+/// The same where it is read as it comes. Clusters with two endpoints take about 3 kB each.
+const STREAMED_BYTES: usize = 2 * BYTES;
+
+/// How many resources are asked for by name; for more of them all are asked for. A question has to fit into a request.
+pub(super) const BY_NAME: usize = 50;
 
 /// A port that is forwarded as long as this lives.
 pub(super) struct Forwarding(Portforwarder);
@@ -58,8 +65,25 @@ impl Admin {
     /// # Errors
     /// When there is no answer, or it is none that can be used.
     pub(super) async fn json<T: DeserializeOwned>(&mut self, path: &str) -> Result<T, String> {
-        let body = self.request(Method::GET, path).await?;
+        let body = whole(self.request(Method::GET, path).await?).await?;
         serde_json::from_slice(&body).map_err(|error| format!("no JSON from {path}: {error}"))
+    }
+
+    /// Hands the lines of the text at `path` to `each`, as they come.
+    ///
+    /// # Errors
+    /// When there is no answer, or it breaks off.
+    pub(super) async fn lines(&mut self, path: &str, mut each: impl FnMut(&str)) -> Result<(), String> {
+        let mut body = Limited::new(self.request(Method::GET, path).await?, STREAMED_BYTES);
+        let mut unread = Vec::new();
+        while let Some(frame) = body.frame().await {
+            unread.extend_from_slice(&frame.map_err(|error| error.to_string())?.into_data().unwrap_or_default());
+            let end = unread.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
+            let complete = unread.drain(..end);
+            let text = str::from_utf8(complete.as_slice()).map_err(|error| format!("no text from {path}: {error}"))?;
+            text.split_terminator('\n').for_each(&mut each);
+        }
+        Ok(())
     }
 
     /// Has Envoy do what `path` says; returns what it answers.
@@ -67,23 +91,26 @@ impl Admin {
     /// # Errors
     /// When there is no answer, or it refuses.
     pub(super) async fn post(&mut self, path: &str) -> Result<String, String> {
-        Ok(String::from_utf8_lossy(&self.request(Method::POST, path).await?).into_owned())
+        Ok(String::from_utf8_lossy(&whole(self.request(Method::POST, path).await?).await?).into_owned())
     }
 
-    async fn request(&mut self, method: Method, path: &str) -> Result<Bytes, String> {
+    async fn request(&mut self, method: Method, path: &str) -> Result<Incoming, String> {
         self.sender.ready().await.map_err(|error| broke_off(&error))?;
         let request = Request::builder().method(method).uri(path).header(HOST, "localhost").body(Empty::new());
         let request = request.map_err(|error| error.to_string())?;
         let response = self.sender.send_request(request).await.map_err(|error| broke_off(&error))?;
         let status = response.status();
-        let body = Limited::new(response.into_body(), BYTES).collect().await.map_err(|error| error.to_string())?;
-        let body = body.to_bytes();
         if status != StatusCode::OK {
+            let body = whole(response.into_body()).await?;
             let said = String::from_utf8_lossy(&body);
             return Err(format!("status {status} for {path}: {}", said.lines().next().unwrap_or_default()));
         }
-        Ok(body)
+        Ok(response.into_body())
     }
+}
+
+async fn whole(body: Incoming) -> Result<Bytes, String> {
+    Ok(Limited::new(body, BYTES).collect().await.map_err(|error| error.to_string())?.to_bytes())
 }
 
 fn broke_off(error: &hyper::Error) -> String {

@@ -3,40 +3,36 @@
 //! Only names and counts are asked for: its routes alone are many megabytes where there are thousands.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant, SystemTime};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, SystemTime};
 
 use gateway_shared::api::kubernetes::metadata::Timestamp;
 use gateway_shared::explain::facts::concern::Clusters;
-use gateway_shared::explain::facts::evidence::{AdminFacts, Ailing, Ailment, EndpointCount, Requests};
-use gateway_shared::inspect::traffic;
+use gateway_shared::explain::facts::evidence::{AdminFacts, Ailment, Requests};
 use gateway_shared::xds::plain_name;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use serde_json::{Map, Value};
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::admin::{Admin, by_name};
-use super::endpoints::{Counts, Memory};
+use super::admin::{Admin, BY_NAME, by_name};
+use super::clusters::Statuses;
+use super::endpoints::Memory;
 use crate::translation::journal::milliseconds;
 
 const LISTENERS: &str =
     "/config_dump?resource=dynamic_listeners&mask=name,active_state.version_info,warming_state.version_info";
 const WARMING_CLUSTERS: &str = "/config_dump?resource=dynamic_warming_clusters&mask=cluster.name";
 const ROUTES: &str = "/config_dump?resource=dynamic_route_configs&mask=route_config.name";
+/// To tell the name of a resource, Envoy unpacks all of it. To pick it by its name and tell its version takes a tenth of the time.
+const ROUTE_VERSIONS: &str = "/config_dump?resource=dynamic_route_configs&mask=version_info&name_regex=";
 /// What is in route configurations, which is much: a mask doesn't reach into lists.
 const ROUTES_BY_NAME: &str =
     "/config_dump?resource=dynamic_route_configs&mask=route_config.name,route_config.virtual_hosts&name_regex=";
-pub(super) const CLUSTERS: &str = "/clusters?format=json&filter=";
-pub(super) const ALL_CLUSTERS: &str = "/clusters?format=json";
 /// When clusters were made, which is since when they count.
 const MADE: &str = "/config_dump?resource=dynamic_active_clusters&mask=cluster.name,last_updated&name_regex=";
 
 /// How many Envoys are asked at once, over all questions: so many answers are in memory together.
 pub(super) const AT_ONCE: usize = 4;
-
-/// How many clusters are asked for by name; for more of them all are asked for. A question has to fit into a request.
-pub(super) const BY_NAME: usize = 50;
 
 /// How long to wait for more counts where those there are could mean either.
 const SECOND_LOOK: Duration = Duration::from_millis(500);
@@ -61,19 +57,20 @@ pub(super) async fn ask<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
 ) -> Result<AdminFacts, String> {
     let Question { clusters, routes: served } = question;
     let mut admin = Admin::open(stream, None).await?;
-    let (listeners, warming, routes): (Dump, Dump, Dump) =
-        (admin.json(LISTENERS).await?, admin.json(WARMING_CLUSTERS).await?, admin.json(ROUTES).await?);
-    let names = match clusters {
-        Clusters::Named(names) if names.len() <= BY_NAME => Some(names.iter().map(String::as_str)),
-        Clusters::Named(_) | Clusters::All | Clusters::Unasked => None,
+    let (listeners, warming): (Dump, Dump) = (admin.json(LISTENERS).await?, admin.json(WARMING_CLUSTERS).await?);
+    let routes = loaded_routes(&mut admin, served).await?;
+    let mut made = Dump::default();
+    let statuses = match clusters {
+        Clusters::Named(names) => {
+            if (1..=BY_NAME).contains(&names.len()) {
+                let path = by_name(MADE, names.iter().map(String::as_str));
+                made = admin.json(&path).await?;
+            }
+            Statuses::named(&mut admin, names).await?
+        }
+        Clusters::All | Clusters::Unasked => Statuses::all(&mut admin).await?,
     };
-    let made: Dump = match &names {
-        Some(names) if names.len() > 0 => admin.json(&by_name(MADE, names.clone())).await?,
-        _ => Dump::default(),
-    };
-    let path = names.map_or_else(|| ALL_CLUSTERS.to_owned(), |names| by_name(CLUSTERS, names));
-    let statuses: Statuses = admin.json(&path).await?;
-    let mut facts = facts(listeners, warming, routes, &statuses);
+    let mut facts = AdminFacts { routes, ..facts(listeners, warming, &statuses) };
     let outdated: Vec<&str> =
         served.iter().filter(|name| !facts.routes.iter().any(|it| *it == ***name)).map(|it| plain_name(it)).collect();
     let older: Vec<&str> =
@@ -84,21 +81,41 @@ pub(super) async fn ask<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
         facts.older_routes = hosts.flat_map(|host| host.routes).filter_map(|route| route.name).collect();
     }
     facts.asked_at = milliseconds(SystemTime::now());
-    facts.requests = statuses.requests(made);
+    facts.requests = requests(&statuses, made);
     facts.ailing = statuses.ailing(node, memory);
     let unsure = facts.ailing.iter().filter(|it| matches!(it.what, Ailment::MayRefuse { .. }));
-    let unsure: BTreeSet<&str> = unsure.map(|it| it.cluster.as_str()).take(BY_NAME).collect();
+    let unsure: BTreeSet<String> = unsure.map(|it| it.cluster.clone()).take(BY_NAME).collect();
     if !unsure.is_empty() {
         // Where requests are under way, a moment tells.
         tokio::time::sleep(SECOND_LOOK).await;
-        let path = by_name(CLUSTERS, unsure.iter().copied());
-        let again: Statuses = admin.json(&path).await?;
-        let again = again.ailing(node, memory);
-        let looked_at: BTreeSet<String> = unsure.into_iter().map(str::to_owned).collect();
-        facts.ailing.retain(|it| !looked_at.contains(&it.cluster));
+        let again = Statuses::named(&mut admin, &unsure).await?.ailing(node, memory);
+        facts.ailing.retain(|it| !unsure.contains(&it.cluster));
         facts.ailing.extend(again);
     }
+    facts.ailing.sort_by(|a, b| a.cluster.cmp(&b.cluster));
     Ok(facts)
+}
+
+/// The route configurations it has; just those that are `served` where it has them all.
+async fn loaded_routes(admin: &mut Admin, served: &[Arc<str>]) -> Result<Vec<String>, String> {
+    if (1..=BY_NAME).contains(&served.len()) {
+        let path = by_name(ROUTE_VERSIONS, served.iter().map(AsRef::as_ref));
+        if admin.json::<Dump>(&path).await.is_ok_and(|found| found.configs.len() == served.len()) {
+            return Ok(served.iter().map(ToString::to_string).collect());
+        }
+    }
+    let all: Dump = admin.json(ROUTES).await?;
+    Ok(all.configs.into_iter().filter_map(|config| config.route_config.name).collect())
+}
+
+/// How many requests the clusters got that `made` tells the age of.
+fn requests(statuses: &Statuses, made: Dump) -> BTreeMap<String, Requests> {
+    let one = |config: Config| {
+        let name = config.cluster.name?;
+        let (since, sent) = (u64::try_from(config.last_updated?.unix_milliseconds()).ok()?, statuses.requests(&name)?);
+        Some((name, Requests { since, sent }))
+    };
+    made.configs.into_iter().filter_map(one).collect()
 }
 
 /// A part of `/config_dump`.
@@ -138,211 +155,34 @@ struct Named {
     name: Option<String>,
 }
 
-/// `/clusters`.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub(super) struct Statuses {
-    cluster_statuses: Vec<ClusterStatus>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct ClusterStatus {
-    name: String,
-    added_via_api: bool,
-    host_statuses: Vec<HostStatus>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct HostStatus {
-    address: Address,
-    stats: Vec<Stat>,
-    health_status: Option<Map<String, Value>>,
-    locality: Locality,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Locality {
-    region: String,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Address {
-    socket_address: SocketAddress,
-    pipe: Pipe,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct SocketAddress {
-    address: String,
-    port_value: u16,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Pipe {
-    path: String,
-}
-
-/// A number is text in JSON, and is left out when it is 0.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Stat {
-    name: String,
-    value: String,
-}
-
-impl HostStatus {
-    fn address(&self) -> String {
-        let SocketAddress { address, port_value } = &self.address.socket_address;
-        match address.as_str() {
-            "" => self.address.pipe.path.clone(),
-            address if address.contains(':') => format!("[{address}]:{port_value}"),
-            address => format!("{address}:{port_value}"),
-        }
-    }
-
-    fn counts(&self) -> Counts {
-        let count = |name: &str| {
-            let stat = self.stats.iter().find(|stat| stat.name == name);
-            stat.and_then(|stat| stat.value.parse::<u64>().ok()).unwrap_or_default()
-        };
-        Counts {
-            refused: count("cx_connect_fail"),
-            open: count("cx_active"),
-            requests: count("rq_total"),
-            good: count("rq_success"),
-            bad: count("rq_error").saturating_add(count("rq_timeout")),
-        }
-    }
-
-    /// Whether Envoy would send requests to it: no flag is set but the one discovery gave, and that is good.
-    fn is_healthy(&self) -> bool {
-        let failed = self.health_status.iter().flat_map(Map::values).any(|flag| flag.as_bool() == Some(true));
-        !failed && self.is_ready()
-    }
-
-    /// Whether discovery says that it is fit for requests.
-    fn is_ready(&self) -> bool {
-        let Some(status) = &self.health_status else { return false };
-        let eds = status.get("eds_health_status").and_then(Value::as_str).unwrap_or("HEALTHY");
-        matches!(eds, "HEALTHY" | "UNKNOWN" | "DEGRADED")
-    }
-}
-
-impl Statuses {
-    /// How many requests the clusters got that `made` tells the age of.
-    fn requests(&self, made: Dump) -> BTreeMap<String, Requests> {
-        let one = |config: Config| {
-            let name = config.cluster.name?;
-            let status = self.cluster_statuses.iter().find(|cluster| cluster.name == name)?;
-            let sent = status.host_statuses.iter().map(|host| host.counts().requests).sum();
-            let since = u64::try_from(config.last_updated?.unix_milliseconds()).ok()?;
-            Some((name, Requests { since, sent }))
-        };
-        made.configs.into_iter().filter_map(one).collect()
-    }
-
-    /// The endpoints of clusters that were served, as Envoy sees them: by cluster, then with region and address, and what is
-    /// wrong with those that get no requests.
-    pub(super) fn endpoints(self) -> BTreeMap<String, Vec<(String, String, String)>> {
-        let one = |host: HostStatus| {
-            let flags = host.health_status.iter().flatten().filter(|(_, flag)| flag.as_bool() == Some(true));
-            let mut wrong: Vec<String> = flags.map(|(name, _)| name.replace('_', " ")).collect();
-            if wrong.is_empty() && !host.is_ready() {
-                wrong.push("not ready".to_owned());
-            }
-            (host.locality.region.clone(), host.address(), wrong.join(", "))
-        };
-        let served = self.cluster_statuses.into_iter().filter(|cluster| cluster.added_via_api);
-        served.map(|cluster| (cluster.name, cluster.host_statuses.into_iter().map(one).collect())).collect()
-    }
-
-    /// What was sent to the endpoints of `clusters`, by the region that discovery says of them.
-    pub(super) fn regions(&self, clusters: &BTreeSet<String>) -> BTreeMap<String, BTreeMap<String, traffic::Counts>> {
-        let wanted = self.cluster_statuses.iter().filter(|cluster| clusters.contains(&cluster.name));
-        let regions = |cluster: &ClusterStatus| {
-            let mut regions: BTreeMap<String, traffic::Counts> = BTreeMap::new();
-            for host in &cluster.host_statuses {
-                // A request without a connection counts nowhere but here.
-                let Counts { refused, open: _, requests, good: _, bad } = host.counts();
-                let (total, failed) = (requests.saturating_add(refused), bad.saturating_add(refused));
-                let counts = traffic::Counts { total, failed, ..traffic::Counts::default() };
-                regions.entry(host.locality.region.clone()).or_default().add(&counts);
-            }
-            regions
-        };
-        wanted.map(|cluster| (cluster.name.clone(), regions(cluster))).collect()
-    }
-
-    /// The endpoints that something is wrong with though discovery calls them ready.
-    fn ailing(&self, node: &str, memory: &Mutex<Memory>) -> Vec<Ailing> {
-        let mut memory = memory.lock().unwrap_or_else(PoisonError::into_inner);
-        let now = Instant::now();
-        memory.tidy(now);
-        let mut ailing = Vec::new();
-        for cluster in &self.cluster_statuses {
-            for host in cluster.host_statuses.iter().filter(|host| host.is_ready()) {
-                let address = host.address();
-                if let Some(what) = memory.judge((node, &cluster.name, &address), host.counts(), now) {
-                    ailing.push(Ailing { cluster: cluster.name.clone(), address, used: host.is_healthy(), what });
-                }
-            }
-        }
-        ailing
-    }
-}
-
-fn facts(listeners: Dump, warming: Dump, routes: Dump, statuses: &Statuses) -> AdminFacts {
+fn facts(listeners: Dump, warming: Dump, statuses: &Statuses) -> AdminFacts {
     let mut facts = AdminFacts::default();
     for listener in listeners.configs {
         let Some(name) = listener.name else { continue };
         if listener.warming_state.is_some() {
-            facts.warming_listeners.push(name.clone());
+            facts.warming_listeners.insert(name.clone());
         }
         if listener.active_state.is_some() {
             facts.active_listeners.push(name);
         }
     }
     facts.warming_clusters = warming.configs.into_iter().filter_map(|config| config.cluster.name).collect();
-    facts.routes = routes.configs.into_iter().filter_map(|config| config.route_config.name).collect();
-    for cluster in &statuses.cluster_statuses {
-        let hosts = &cluster.host_statuses;
-        let count = EndpointCount { healthy: hosts.iter().filter(|it| it.is_healthy()).count(), total: hosts.len() };
-        facts.active_clusters.push(cluster.name.clone());
-        facts.endpoints.insert(cluster.name.clone(), count);
-    }
-    facts.active_clusters.sort();
+    facts.endpoints = statuses.counted();
     facts
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use gateway_shared::explain::facts::evidence::EndpointCount;
+    use serde_json::{Value, json};
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
     use super::*;
 
-    fn host(health: Value) -> HostStatus {
-        serde_json::from_value(json!({ "health_status": health })).unwrap()
-    }
-
-    #[test]
-    fn a_host_is_healthy_when_neither_discovery_nor_checks_say_otherwise() {
-        assert!(host(json!({ "eds_health_status": "HEALTHY" })).is_healthy());
-        assert!(!host(json!({ "eds_health_status": "UNHEALTHY" })).is_healthy());
-        assert!(!host(json!({ "eds_health_status": "HEALTHY", "failed_active_health_check": true })).is_healthy());
-        assert!(!HostStatus::default().is_healthy());
-    }
-
     #[test]
     fn names_are_meant_literally() {
-        let path = by_name(CLUSTERS, ["httproute/shop/a.b/rule/0", "x"].into_iter());
-        assert_eq!(path, "/clusters?format=json&filter=%5E(httproute/shop/a%5C%2Eb/rule/0|x)%24");
+        let path = by_name("/clusters?filter=", ["httproute/shop/a.b/rule/0", "x"].into_iter());
+        assert_eq!(path, "/clusters?filter=%5E(httproute/shop/a%5C%2Eb/rule/0|x)%24");
     }
 
     /// Serves these answers on one connection, and returns what was asked.
@@ -354,7 +194,10 @@ mod tests {
                 let read = envoy.read(&mut buffer).await.unwrap();
                 let text = String::from_utf8_lossy(&buffer[..read]).into_owned();
                 seen.push(text.split(' ').nth(1).unwrap_or_default().to_owned());
-                let (body, head) = (answer.to_string(), "HTTP/1.1 200 OK\r\ncontent-length:");
+                let (body, head) = (
+                    answer.as_str().map_or_else(|| answer.to_string(), str::to_owned),
+                    "HTTP/1.1 200 OK\r\ncontent-length:",
+                );
                 envoy.write_all(format!("{head} {}\r\n\r\n{body}", body.len()).as_bytes()).await.unwrap();
             }
             seen
@@ -368,16 +211,21 @@ mod tests {
     async fn names_and_counts_are_asked_for_over_one_connection() {
         let named = |field: &str, name: &str| json!({ "configs": [{ field: { "name": name } }] });
         let cart = |refused: &str| {
-            json!({ "cluster_statuses": [{ "name": "cart", "host_statuses": [{
-                "address": { "socket_address": { "address": "10.0.0.1", "port_value": 80 } },
-                "stats": [{ "name": "cx_connect_fail", "value": refused }, { "name": "rq_total", "value": "7" },
-                          { "name": "rq_success", "value": "7" }, { "name": "cx_active", "type": "GAUGE" }],
-                "health_status": { "eds_health_status": "HEALTHY" },
-            }] }] })
+            let fields = [
+                "cx_active::0",
+                &format!("cx_connect_fail::{refused}"),
+                "rq_success::7",
+                "rq_total::7",
+                "health_flags::healthy",
+            ];
+            // Long enough to come in pieces.
+            let head = format!("cart::observability_name::{}\n", "x".repeat(10_000));
+            json!(head + &fields.map(|field| format!("cart::10.0.0.1:80::{field}\n")).concat())
         };
         let answers = vec![
             json!({ "configs": [{ "name": "http", "active_state": {} }, { "name": "https", "warming_state": {} }] }),
             named("cluster", "slow"),
+            json!({}),
             named("route_config", "infra/edge/http~1"),
             json!({ "configs": [{ "cluster": { "name": "cart" }, "last_updated": "2026-01-31T12:00:05.123Z" }] }),
             cart("2"),
@@ -389,8 +237,8 @@ mod tests {
         let clusters = Clusters::Named(["cart".to_owned()].into());
         let (facts, asked) = asked(&clusters, answers).await;
         let facts = facts.unwrap();
-        assert_eq!((facts.active_listeners, facts.warming_listeners), (vec!["http".into()], vec!["https".into()]));
-        assert_eq!((facts.warming_clusters, facts.routes), (vec!["slow".into()], vec!["infra/edge/http~1".into()]));
+        assert_eq!((facts.active_listeners, facts.warming_listeners), (vec!["http".into()], ["https".into()].into()));
+        assert_eq!((facts.warming_clusters, facts.routes), (["slow".into()].into(), vec!["infra/edge/http~1".into()]));
         assert_eq!(facts.older_routes, ["httproute/shop/old".to_owned()].into());
         assert_eq!(facts.endpoints.get("cart"), Some(&EndpointCount { healthy: 1, total: 1 }));
         // Which of its failures and successes came last is found out by looking again.
@@ -398,7 +246,7 @@ mod tests {
         assert!(matches!(dead.what, Ailment::Refuses { attempts: 3, seconds: Some(_) }), "{dead:?}");
         assert_eq!(dead.address, "10.0.0.1:80");
         assert_eq!(facts.requests.get("cart"), Some(&Requests { since: 1_769_860_805_123, sent: 7 }));
-        assert_eq!(asked.iter().filter(|path| path.contains("mask=")).count(), 5, "{asked:?}");
-        assert_eq!(asked.iter().filter(|path| path.ends_with("&filter=%5E(cart)%24")).count(), 2, "{asked:?}");
+        assert_eq!(asked.iter().filter(|path| path.contains("mask=")).count(), 6, "{asked:?}");
+        assert_eq!(asked.iter().filter(|path| path.ends_with("?filter=%5E(cart)%24")).count(), 2, "{asked:?}");
     }
 }

@@ -1,6 +1,7 @@
 //! What only a running agent knows, gathered for an answer: snapshots, the ledger, and what each Envoy says of itself.
 
 mod admin;
+mod clusters;
 mod endpoints;
 mod envoy;
 pub mod levels;

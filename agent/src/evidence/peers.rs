@@ -125,6 +125,7 @@ impl Peers {
         let tls = trusted.and_then(|trusted| client(Trust::Authorities(trusted), None, &[b"h2"]));
         let tls = TlsConnector::from(Arc::new(tls.map_err(anyhow::Error::msg)?));
         let tcp = TcpStream::connect((address, API_PORT)).await?;
+        tcp.set_nodelay(true)?;
         let mut stream = Some(TokioIo::new(tls.connect(ServerName::try_from(SERVICE)?, tcp).await?));
         let connector = tower::service_fn(move |_| {
             std::future::ready(stream.take().ok_or_else(|| std::io::Error::other("the connection has ended")))

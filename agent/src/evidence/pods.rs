@@ -16,9 +16,9 @@ use kube::{Api, Client};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Semaphore, watch};
 
-use super::admin::Forwarding;
+use super::admin::{BY_NAME, Forwarding};
 use super::endpoints::Memory;
-use super::envoy::{self, AT_ONCE, BY_NAME, Question};
+use super::envoy::{self, AT_ONCE, Question};
 
 /// The port of Envoy's admin interface in its pod, as the bootstrap says.
 pub(super) const ADMIN_PORT: u16 = 19000;

@@ -1,6 +1,7 @@
 //! The resources that proxies have: names and versions are asked for, and the content of those alone that aren't as they are
 //! served.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,12 +13,13 @@ use gateway_shared::inspect::resources::Had;
 use gateway_shared::inspect::traffic::Silent;
 use gateway_shared::pipeline::Outcome;
 use gateway_shared::xds::message::json::from_json;
-use gateway_shared::xds::table::{ResourceType, Table};
+use gateway_shared::xds::table::{ResourceType, Table, TypeTable};
+use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::Witnesses;
-use super::admin::{Admin, by_name};
-use super::envoy::{ALL_CLUSTERS, BY_NAME, Statuses};
+use super::admin::{Admin, BY_NAME, by_name};
+use super::clusters::Statuses;
 
 /// How long one proxy may take for all of its answers, the wait for its turn included.
 const ANSWER_LIMIT: Duration = Duration::from_secs(8);
@@ -142,12 +144,25 @@ impl Witnesses {
 /// The resources of `kind` that one Envoy has.
 async fn has(admin: &mut Admin, table: &Table, kind: ResourceType) -> Result<Vec<Had>, String> {
     if kind == ResourceType::Endpoints {
-        let statuses: Statuses = admin.json(ALL_CLUSTERS).await?;
-        return Ok(endpoints(statuses, table));
+        // While Envoy writes its answer.
+        let table = table.clone();
+        let behind = tokio::task::spawn_blocking(move || {
+            backends(&table, &table.of(ResourceType::Cluster).iter().map(|it| Arc::clone(&it.name)).collect::<Vec<_>>())
+        });
+        let statuses = Statuses::all(admin).await?;
+        return Ok(endpoints(statuses, &behind.await.map_err(|broken| broken.to_string())?));
     }
     let mut found = Vec::new();
     for place in places(kind) {
         let Place { list, field, content: _, warming } = &place;
+        // To tell a name, Envoy unpacks the whole resource, which takes eight times as long.
+        if kind == ResourceType::Cluster {
+            let path = format!("/config_dump?resource={list}&mask=version_info,last_updated,error_state.details");
+            if let Some(had) = known_by_version(&admin.json(&path).await?, &place, table.of(kind)) {
+                found.extend(had);
+                continue;
+            }
+        }
         let states = ["active_state", "warming_state"].map(|it| format!("{it}.version_info,{it}.last_updated"));
         let mask = if kind == ResourceType::Listener {
             format!("name,{}", states.join(","))
@@ -168,6 +183,16 @@ async fn has(admin: &mut Admin, table: &Table, kind: ResourceType) -> Result<Vec
         found.extend(had);
     }
     Ok(found)
+}
+
+/// The resources of a dump without names, if each is one that is `served`: a version is the hash of a resource, name and all.
+fn known_by_version(dump: &Value, place: &Place, served: &TypeTable) -> Option<Vec<Had>> {
+    let mut names: FxHashMap<u64, &str> = served.iter().map(|it| (it.version, &*it.name)).collect();
+    let named = |had: Had| {
+        let name = names.remove(&u64::from_str_radix(&had.version, 16).ok()?)?;
+        Some(Had { name: name.to_owned(), as_served: true, ..had })
+    };
+    configs(dump).flat_map(|config| read(config, place.field, place.warming)).map(named).collect()
 }
 
 /// Reads the content of those of `had` that aren't as they are served.
@@ -224,11 +249,10 @@ fn milliseconds(time: &str) -> Option<u64> {
     u64::try_from(time.parse::<Timestamp>().ok()?.unix_milliseconds()).ok()
 }
 
-/// The endpoints of each cluster that is served, with the objects that `table` says they are of.
-fn endpoints(statuses: Statuses, table: &Table) -> Vec<Had> {
+/// The endpoints of each cluster that is served, with the objects that are `behind` their cluster and region.
+fn endpoints(statuses: Statuses, behind: &BTreeMap<(Arc<str>, String), impl ToString>) -> Vec<Had> {
     let one = |(name, hosts): (String, Vec<(String, String, String)>)| {
         let cluster: Arc<str> = Arc::from(name.as_str());
-        let behind = backends(table, &[Arc::clone(&cluster)]);
         let parts = hosts.into_iter().map(|(region, address, wrong)| Part {
             what: format!("{address} {wrong}").trim_end().to_owned(),
             leads_to: behind.get(&(Arc::clone(&cluster), region)).map(ToString::to_string).into_iter().collect(),
@@ -259,5 +283,19 @@ mod tests {
             json!({"version_info": "3", "cluster": {"name": "cart"}, "last_updated": "2026-01-31T12:00:05.123Z"});
         let read = read(&cluster, "cluster", true);
         assert_eq!((read[0].name.as_str(), read[0].warming, read[0].updated), ("cart", true, Some(1_769_860_805_123)));
+    }
+
+    #[test]
+    fn versions_tell_names_only_where_all_of_them_are_served() {
+        let cart = Arc::new(gateway_shared::xds::table::Resource::new("cart", "content"));
+        let (mut served, version) = (TypeTable::default(), cart.version_info());
+        served.insert(cart);
+        let names = |versions: &[&str]| {
+            let configs: Vec<Value> = versions.iter().map(|version| json!({"version_info": version})).collect();
+            let had = known_by_version(&json!({"configs": configs}), &places(ResourceType::Cluster)[0], &served)?;
+            Some(had.into_iter().map(|it| it.name).collect::<String>())
+        };
+        assert_eq!(names(&[&version]).as_deref(), Some("cart"));
+        assert_eq!((names(&[&version, "0123"]), names(&[&version, &version])), (None, None));
     }
 }

@@ -20,8 +20,8 @@ use gateway_shared::pipeline::Outcome;
 use serde::Deserialize;
 
 use super::Witnesses;
-use super::admin::{Admin, any_of, by_name};
-use super::envoy::{ALL_CLUSTERS, BY_NAME, CLUSTERS, Statuses};
+use super::admin::{Admin, BY_NAME, any_of};
+use super::clusters::Statuses;
 use super::proxy::Proxy;
 use crate::translation::journal::milliseconds;
 use crate::xds::cache::Snapshot;
@@ -137,9 +137,7 @@ async fn ask(
     let mut figures = statistics.figures();
     let shared = names.shared(&snapshot.table, &figures);
     if !shared.is_empty() {
-        let named = shared.len() <= BY_NAME;
-        let path = if named { by_name(CLUSTERS, shared.iter().map(String::as_str)) } else { ALL_CLUSTERS.to_owned() };
-        figures.regions = admin.json::<Statuses>(&path).await?.regions(&shared);
+        figures.regions = Statuses::named(&mut admin, &shared).await?.regions(&shared);
     }
     Ok((admin, figures))
 }

@@ -47,7 +47,7 @@ pub fn serve(
     let ended = stop.clone().cancelled_owned();
     match certificates {
         None => {
-            let connections = TcpIncoming::from(listener);
+            let connections = TcpIncoming::from(listener).with_nodelay(Some(true));
             tasks.essential(
                 SERVER,
                 async move { report(server.serve_with_incoming_shutdown(connections, ended).await) },

@@ -53,6 +53,27 @@ pub struct Translated {
 /// The latest translation, for whoever reads it or waits for the next; none before the first.
 pub type Latest = watch::Receiver<Option<Arc<Translated>>>;
 
+/// What is kept from one translation to the next. Previews begin with a copy.
+#[derive(Clone, Debug, Default)]
+pub struct SharedCache(Arc<Mutex<pipeline::Cache>>);
+
+impl SharedCache {
+    /// A copy, once a translation that is under way has ended.
+    #[must_use]
+    pub fn copy(&self) -> pipeline::Cache {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn translate(&self, resources: &Resources, config: &Config) -> Outcome {
+        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        // A translation that breaks off leaves an empty one.
+        let mut cache = std::mem::take(&mut *kept);
+        let outcome = pipeline::run(resources, config, &mut cache);
+        *kept = cache;
+        outcome
+    }
+}
+
 /// Who is told of a translation.
 #[derive(Clone, Debug)]
 pub struct Readers {
@@ -60,6 +81,8 @@ pub struct Readers {
     pub snapshots: SnapshotCache,
     /// The latest translation.
     pub latest: watch::Sender<Option<Arc<Translated>>>,
+    /// What it left for the next.
+    pub cache: SharedCache,
     /// When changes came by.
     pub journal: Journal,
     /// What is counted.
@@ -114,7 +137,6 @@ pub async fn run(
     readers: Readers,
     stop: CancellationToken,
 ) {
-    let mut cache = pipeline::Cache::default();
     let (mut held_up, mut quarantine) = (HeldUp::default(), Quarantine::default());
     quarantine.recall(&known.borrow_and_update());
     let mut seen = SystemTime::now();
@@ -142,14 +164,9 @@ pub async fn run(
                 *told = held;
                 differs
             });
-            let result = tokio::task::spawn_blocking(move || {
-                let outcome = pipeline::run(&resources, &configured, &mut cache);
-                (outcome, cache)
-            })
-            .await;
-            match result {
-                Ok((mut outcome, back)) => {
-                    cache = back;
+            let cache = readers.cache.clone();
+            match tokio::task::spawn_blocking(move || cache.translate(&resources, &configured)).await {
+                Ok(mut outcome) => {
                     for (key, why) in as_taken {
                         if let Some(snapshot) = outcome.snapshots.get_mut(&key) {
                             snapshot.without = Some(why.into());
@@ -168,7 +185,6 @@ pub async fn run(
                 }
                 Err(broken) => {
                     // A fault of ours: the last good snapshots go on, and the next objects start from nothing kept.
-                    cache = pipeline::Cache::default();
                     readers.metrics.panicked();
                     error!(%broken, "a translation broke off; what was served before goes on");
                 }
@@ -311,7 +327,15 @@ mod tests {
         let metrics = Metrics::default();
         let xds_metrics = metrics.with_registry(XdsMetrics::new);
         let (snapshots, latest) = (SnapshotCache::new(), watch::channel(None).0);
-        Readers { snapshots, latest, journal: Journal::default(), metrics, xds_metrics, ports: None }
+        Readers {
+            snapshots,
+            latest,
+            cache: SharedCache::default(),
+            journal: Journal::default(),
+            metrics,
+            xds_metrics,
+            ports: None,
+        }
     }
 
     #[test]

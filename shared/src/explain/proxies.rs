@@ -266,8 +266,8 @@ fn warming(proxy: &ProxyFacts, kind: ResourceType) -> Option<(&str, String)> {
         ResourceType::Listener => (&admin.warming_listeners, "routes or a certificate"),
         ResourceType::Endpoints | ResourceType::Secret | ResourceType::Route | ResourceType::Runtime => return None,
     };
-    let (name, others) = names.split_first()?;
-    Some((name, format!("{name}{} waits for {what}", more(others.len(), kind.label()))))
+    let name = names.first()?;
+    Some((name, format!("{name}{} waits for {what}", more(names.len() - 1, kind.label()))))
 }
 
 /// ` (and 2 clusters more)`.
@@ -411,7 +411,8 @@ mod tests {
         table.of_mut(ResourceType::Cluster).insert(Arc::new(crate::xds::table::Resource::new(cart, &b"c"[..])));
         let latest = table.of(ResourceType::Cluster).version_info();
         let row = Delivery { kind: ResourceType::Cluster, ..delivery(Some(&latest)) };
-        let admin = AdminFacts { warming_clusters: vec![cart.to_owned(), "other".to_owned()], ..AdminFacts::default() };
+        let admin =
+            AdminFacts { warming_clusters: [cart.to_owned(), "other".to_owned()].into(), ..AdminFacts::default() };
         let cold = ProxyFacts { deliveries: vec![row], admin: Some(Known::Is(admin)), ..ProxyFacts::default() };
         let told = proxy(&cold, &table);
         let why = "cluster: httproute/shop/cart/rule/0 (and 1 cluster more) waits for endpoints, a certificate or its \

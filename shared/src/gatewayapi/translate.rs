@@ -98,7 +98,7 @@ impl Translation {
 }
 
 /// What is kept between translations, for one [`Config`].
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Cache {
     resources: Resources,
     fleets: Memo<Arc<str>, Fleet>,

@@ -55,7 +55,7 @@ pub fn parts(facts: &Facts<'_>, kind: ResourceType, resource: &Resource) -> Vec<
         ResourceType::Secret => Secret::decode(body).map(|it| of_secret(&it)).unwrap_or_default(),
         ResourceType::Runtime => Vec::new(),
     };
-    for part in &mut parts {
+    for part in parts.iter_mut().filter(|part| !part.name.is_empty()) {
         part.object = origin(facts, &part.name).map(|(object, _)| object);
     }
     parts

@@ -3,11 +3,29 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use serde::Serialize;
 use serde_json::{Map, Value};
 
 use crate::gatewayapi::translate::Translation;
 
+#[derive(Serialize)]
+struct Both<X, I> {
+    #[serde(rename = "xdsIR")]
+    xds: X,
+    #[serde(rename = "infraIR")]
+    infra: I,
+}
+
 /// The representation of these `fleets`, or of all, by IR key below `xdsIR` and `infraIR`. Private keys are in it.
+#[must_use]
+pub fn of_fleets(translation: &Translation, fleets: Option<&[Arc<str>]>) -> impl Serialize {
+    let is_meant = |key: &Arc<str>| fleets.is_none_or(|wanted| wanted.contains(key));
+    let xds: BTreeMap<_, _> = translation.xds.iter().filter(|(key, _)| is_meant(key)).collect();
+    let infra: BTreeMap<_, _> = translation.infra().filter(|(key, _)| is_meant(key)).collect();
+    Both { xds, infra }
+}
+
+/// The same as fields of a document.
 ///
 /// # Errors
 /// When it can't be written as JSON.
@@ -15,11 +33,6 @@ pub fn representation(
     translation: &Translation,
     fleets: Option<&[Arc<str>]>,
 ) -> serde_json::Result<Map<String, Value>> {
-    let is_meant = |key: &Arc<str>| fleets.is_none_or(|wanted| wanted.contains(key));
-    let xds: BTreeMap<_, _> = translation.xds.iter().filter(|(key, _)| is_meant(key)).collect();
-    let infra: BTreeMap<_, _> = translation.infra().filter(|(key, _)| is_meant(key)).collect();
-    let mut document = Map::new();
-    document.insert("xdsIR".to_owned(), serde_json::to_value(xds)?);
-    document.insert("infraIR".to_owned(), serde_json::to_value(infra)?);
-    Ok(document)
+    let mut document = serde_json::to_value(of_fleets(translation, fleets))?;
+    Ok(document.as_object_mut().map(std::mem::take).unwrap_or_default())
 }

@@ -27,17 +27,32 @@ use crate::resources::Resources;
 /// issuer that nobody asked.
 #[must_use]
 pub fn preview(before: &Resources, objects: &[AnyObject], config: &Config, nameable: &Nameable) -> Preview {
+    preview_with(pipeline::Cache::default(), before, objects, config, nameable)
+}
+
+/// The same, where `cache` is what translations with `config` have left: only what differs from the last of them is translated.
+#[must_use]
+pub fn preview_with(
+    mut cache: pipeline::Cache,
+    before: &Resources,
+    objects: &[AnyObject],
+    config: &Config,
+    nameable: &Nameable,
+) -> Preview {
     let Overlay { resources, applied, mut assumed } = overlay::over(before, objects);
-    // What comes out as it was is kept, which tells what didn't change.
-    let mut cache = pipeline::Cache::default();
-    let was = pipeline::run(before, config, &mut cache);
-    if !config.extension_servers.is_empty() {
-        // What they aren't asked about would stay as it was.
-        cache = pipeline::Cache::default();
+    let has_servers = !config.extension_servers.is_empty();
+    if has_servers {
         assumed.push("extension servers change nothing of what is new: they aren't asked".to_owned());
     }
-    let will = pipeline::run(&resources, config, &mut cache);
-    let will = with_answers(will, resources, config, &mut assumed);
+    // What comes out as it was is kept, which tells what didn't change. But what waits for a server would stay as it was.
+    let mut translate = |resources: &Resources| {
+        if has_servers {
+            cache = pipeline::Cache::default();
+        }
+        pipeline::run(resources, config, &mut cache)
+    };
+    let (was, will) = (translate(before), translate(&resources));
+    let will = with_answers(&will, &mut assumed).map_or(will, |answered| translate(&answered));
 
     let sources = Sources::default();
     let was = Facts::new(&was, &sources, None).naming(nameable.clone());
@@ -55,17 +70,18 @@ pub fn preview(before: &Resources, objects: &[AnyObject], config: &Config, namea
     }
 }
 
-/// The outcome when everybody answers who has still to be asked.
-fn with_answers(outcome: Outcome, mut resources: Resources, config: &Config, assumed: &mut Vec<String>) -> Outcome {
+/// The input once everybody has answered who has still to be asked, if anybody has.
+fn with_answers(outcome: &Outcome, assumed: &mut Vec<String>) -> Option<Resources> {
+    let mut resources = outcome.resources.clone();
     let externals = resources.externals();
     let wanted = &outcome.translation.wanted;
     let unasked = externals.lacking(wanted);
     if unasked.is_empty() {
-        return outcome;
+        return None;
     }
     assumed.extend(unasked.iter().map(|url| format!("{url} answers when the agent asks there")));
     resources.set_externals(Arc::new(externals.clone().answered_by(wanted)));
-    pipeline::run(&resources, config, &mut pipeline::Cache::default())
+    Some(resources)
 }
 
 #[cfg(test)]

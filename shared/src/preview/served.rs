@@ -1,16 +1,16 @@
 //! What proxies would be sent otherwise, resource by resource. Nobody is shown what is secret in it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use envoy_types::pb::envoy::config::route::v3::RouteConfiguration;
-use prost::Message as _;
+use rustc_hash::FxHashSet;
 
 use super::report::{Change, Field, ResourceChange};
 use crate::install::changes;
 use crate::pipeline::Outcome;
 use crate::redaction;
 use crate::xds::message::json::to_json;
+use crate::xds::table::route_configuration::{hosts, with_hosts};
 use crate::xds::table::{Change as Difference, Resource, ResourceType, Table};
 
 /// The resources that differ, by fleet.
@@ -39,16 +39,10 @@ pub(super) fn changes(was: &Outcome, will: &Outcome) -> Vec<ResourceChange> {
 
 /// Two versions of a route configuration without the virtual hosts that are the same in both: thousands of them take seconds to
 /// write as JSON. One stays, so that both still have a list.
-fn without_equal_hosts(older: &Resource, newer: &Resource) -> Option<[Resource; 2]> {
-    let decoded = |resource: &Resource| RouteConfiguration::decode(resource.body.as_ref()).ok();
-    let (was, will) = (decoded(older)?, decoded(newer)?);
-    let known: BTreeMap<_, _> = was.virtual_hosts.iter().map(|host| (&host.name, host)).collect();
-    let equal = will.virtual_hosts.iter().filter(|host| known.get(&host.name) == Some(host));
-    let equal: BTreeSet<String> = equal.skip(1).map(|host| host.name.clone()).collect();
-    Some([was, will].map(|mut version| {
-        version.virtual_hosts.retain(|host| !equal.contains(&host.name));
-        Resource::new(Arc::clone(&newer.name), version.encode_to_vec())
-    }))
+fn without_equal_hosts(older: &Resource, newer: &Resource) -> [Resource; 2] {
+    let known: FxHashSet<_> = hosts(&older.body).collect();
+    let equal: FxHashSet<_> = hosts(&newer.body).filter(|host| known.contains(host)).skip(1).collect();
+    [older, newer].map(|it| Resource::new(Arc::clone(&it.name), with_hosts(&it.body, |host| !equal.contains(&host))))
 }
 
 /// The fields in which two versions of a resource differ.
@@ -56,7 +50,7 @@ fn fields(kind: ResourceType, older: &Resource, newer: &Resource) -> Vec<Field> 
     if kind == ResourceType::Secret {
         return Vec::new();
     }
-    let narrowed = (kind == ResourceType::Route).then(|| without_equal_hosts(older, newer)).flatten();
+    let narrowed = (kind == ResourceType::Route).then(|| without_equal_hosts(older, newer));
     let [older, newer] = narrowed.as_ref().map_or([older, newer], |both| both.each_ref());
     let shown = |resource| {
         let mut document = to_json(kind, resource).unwrap_or_default();

@@ -1,25 +1,29 @@
 //! Conditions that would be others, of whatever object: those that were applied, and those that depend on them.
 
-use std::collections::BTreeMap;
-
-use serde_json::Value;
-
 use super::report::StatusChange;
 use crate::config::Config;
 use crate::explain::facts::Facts;
 use crate::gatewayapi::status::differences::{Told, told};
 use crate::gatewayapi::status::object::{HeldFleets, Statuses};
-use crate::gatewayapi::status::subjects::Subject;
 
 /// The conditions that differ, by object.
 pub(super) fn changes(was: &Facts<'_>, will: &Facts<'_>, config: &Config) -> Vec<StatusChange> {
-    let (before, after) = (all(was, config), all(will, config));
+    let (held, served) = (HeldFleets::new(), [was, will].map(|facts| facts.outcome.served()));
+    let [served_before, served_after] = &served;
+    // What depends on what runs is left out.
+    let [before, after] =
+        [(was.outcome, served_before), (will.outcome, served_after)].map(|(outcome, served)| Statuses {
+            resources: &outcome.resources,
+            config,
+            translation: &outcome.translation,
+            live: None,
+            held: &held,
+            served,
+        });
     let mut found = Vec::new();
-    let subjects = after.keys().chain(before.keys().filter(|subject| !after.contains_key(subject)));
-    for subject in subjects {
-        let (was, will_be) = (before.get(subject), after.get(subject));
+    for subject in after.changed_since(&before) {
         // A status that comes with its object or goes with it is no news.
-        let (Some(was), Some(will_be)) = (was, will_be) else { continue };
+        let (Some(was), Some(will_be)) = (&before.of(&subject), &after.of(&subject)) else { continue };
         if was == will_be {
             continue;
         }
@@ -55,19 +59,4 @@ pub(super) fn changes(was: &Facts<'_>, will: &Facts<'_>, config: &Config) -> Vec
 
 fn in_words(told: &Told<'_>) -> String {
     format!("{} ({})", told.status, told.reason)
-}
-
-/// Every status that would be written, as far as it doesn't depend on what runs.
-fn all(facts: &Facts<'_>, config: &Config) -> BTreeMap<Subject, Value> {
-    let (held, served) = (HeldFleets::new(), facts.outcome.served());
-    let statuses = Statuses {
-        resources: &facts.outcome.resources,
-        config,
-        translation: &facts.outcome.translation,
-        live: None,
-        held: &held,
-        served: &served,
-    };
-    let subjects = statuses.subjects().into_iter();
-    subjects.filter_map(|subject| Some((subject.clone(), statuses.of(&subject)?))).collect()
 }

@@ -50,7 +50,13 @@ fn objects(text: &str) -> Vec<AnyObject> {
 fn previewed(manifests: &str) -> Preview {
     let mut before: Resources = objects(BEFORE).into_iter().collect();
     before.set_now("2026-02-01T00:00:00Z".parse().unwrap());
-    preview(&before, &objects(manifests), &Config::default(), &Nameable::Everything)
+    let (applied, config) = (objects(manifests), Config::default());
+    let cold = preview(&before, &applied, &config, &Nameable::Everything);
+    // An agent's cache may be ahead of what is asked about.
+    let mut cache = pipeline::Cache::default();
+    pipeline::run(&overlay::over(&before, &applied).resources, &config, &mut cache);
+    assert_eq!(preview_with(cache, &before, &applied, &config, &Nameable::Everything), cold);
+    cold
 }
 
 /// `GET http://…: before -> after`.

@@ -10,7 +10,23 @@ use crate::api::kubernetes::metadata::{Object, ObjectKey};
 /// All objects of one kind.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Kind<T> {
-    by_key: OrdMap<ObjectKey, Arc<T>>,
+    by_key: OrdMap<ObjectKey, Stored<T>>,
+}
+
+/// An object that is known to be equal to itself without a look at it: maps compare the neighbours of what changed, too.
+#[derive(Debug)]
+pub(super) struct Stored<T>(pub(super) Arc<T>);
+
+impl<T> Clone for Stored<T> {
+    fn clone(&self) -> Self {
+        Self(Arc::clone(&self.0))
+    }
+}
+
+impl<T: PartialEq> PartialEq for Stored<T> {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0) || self.0 == other.0
+    }
 }
 
 /// One key under which two versions hold different objects.
@@ -33,23 +49,23 @@ impl<T> Default for Kind<T> {
 impl<T: Object + PartialEq> Kind<T> {
     /// Puts `object` in the place of whatever had its key.
     pub fn insert(&mut self, object: Arc<T>) {
-        self.by_key.insert(object.key(), object);
+        self.by_key.insert(object.key(), Stored(object));
     }
 
     /// Takes the object with this key out and returns it.
     pub fn remove(&mut self, key: &ObjectKey) -> Option<Arc<T>> {
-        self.by_key.remove(key)
+        self.by_key.remove(key).map(|object| object.0)
     }
 
     /// The object with this key.
     #[must_use]
     pub fn get(&self, key: &ObjectKey) -> Option<&Arc<T>> {
-        self.by_key.get(key)
+        self.by_key.get(key).map(|object| &object.0)
     }
 
     /// All objects, by namespace and name.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<T>> {
-        self.by_key.values()
+        self.by_key.values().map(|object| &object.0)
     }
 
     /// All keys, in order.
@@ -62,7 +78,7 @@ impl<T: Object + PartialEq> Kind<T> {
         self.by_key
             .range(ObjectKey::new(namespace, "")..)
             .take_while(move |(key, _)| &*key.namespace == namespace)
-            .map(|(_, object)| object)
+            .map(|(_, object)| &object.0)
     }
 
     /// All objects from the oldest to the youngest, then by namespace and name: the canonical order.
@@ -89,9 +105,14 @@ impl<T: Object + PartialEq> Kind<T> {
     /// What differs between `self` and `newer`. Costs in time what differs.
     pub fn changes<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = Change<'a, T>> {
         self.by_key.diff(&newer.by_key).map(|item| match item {
-            DiffItem::Add(key, new) => Change { key, old: None, new: Some(new) },
-            DiffItem::Update { old: (_, old), new: (key, new) } => Change { key, old: Some(old), new: Some(new) },
-            DiffItem::Remove(key, old) => Change { key, old: Some(old), new: None },
+            DiffItem::Add(key, new) => Change { key, old: None, new: Some(&new.0) },
+            DiffItem::Update { old: (_, old), new: (key, new) } => Change { key, old: Some(&old.0), new: Some(&new.0) },
+            DiffItem::Remove(key, old) => Change { key, old: Some(&old.0), new: None },
         })
+    }
+
+    /// Whether one is a copy of the other, and neither was touched since.
+    pub(super) fn is_shared_with(&self, other: &Self) -> bool {
+        self.by_key.ptr_eq(&other.by_key)
     }
 }

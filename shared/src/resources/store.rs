@@ -7,7 +7,7 @@ use imbl::ordmap::DiffItem;
 use rustc_hash::FxHashSet;
 
 use super::externals::Externals;
-use super::kind::{Change, Kind};
+use super::kind::{Change, Kind, Stored};
 use super::read::{Read, ReadKind};
 use super::written::WrittenObjects;
 use crate::api::any_object::AnyObject;
@@ -69,7 +69,7 @@ macro_rules! store {
         #[derive(Clone, Debug, Default, PartialEq)]
         pub struct Resources {
             $($table: Kind<crate::api::$($type)::+>,)+
-            slices_by_service: OrdMap<SliceKey, Arc<EndpointSlice>>,
+            slices_by_service: OrdMap<SliceKey, Stored<EndpointSlice>>,
             /// By Gateway, then by their own key.
             sets_by_gateway: OrdMap<(ObjectKey, ObjectKey), Arc<ListenerSet>>,
             written: WrittenObjects,
@@ -160,6 +160,18 @@ macro_rules! store {
                     self.$table.changes(&newer.$table).map(|change| (ObjectKind::$kind, change.key)),
                 ))+
             }
+
+            /// The same as look-ups. Nobody looks up a slice or a grant by its key.
+            fn changed_reads_by_key(&self, newer: &Self) -> FxHashSet<Read> {
+                let mut reads = FxHashSet::default();
+                $(if ![ObjectKind::EndpointSlice, ObjectKind::ReferenceGrant].contains(&ObjectKind::$kind)
+                    && !self.$table.is_shared_with(&newer.$table)
+                {
+                    let keys = self.$table.changes(&newer.$table).map(|change| change.key.clone());
+                    reads.extend(keys.map(|key| Read::new(ReadKind::Object(ObjectKind::$kind), key)));
+                })+
+                reads
+            }
         }
     };
 }
@@ -181,7 +193,7 @@ impl Resources {
     fn note_places(&mut self, object: &AnyObject) {
         match object {
             AnyObject::EndpointSlice(slice) => {
-                self.slices_by_service.extend(slice_keys(slice).map(|key| (key, Arc::clone(slice))));
+                self.slices_by_service.extend(slice_keys(slice).map(|key| (key, Stored(Arc::clone(slice)))));
             }
             AnyObject::ListenerSet(set) => {
                 self.sets_by_gateway.extend(set.gateway().map(|gateway| ((gateway, set.key()), Arc::clone(set))));
@@ -261,7 +273,7 @@ impl Resources {
             .slices_by_service
             .range(first..)
             .take_while(|(key, _)| key.owner == owner && key.service == *service)
-            .map(|(_, slice)| slice)
+            .map(|(_, slice)| &slice.0)
             .collect();
         slices.sort_by_key(|slice| slice.metadata.creation_timestamp);
         slices
@@ -271,11 +283,7 @@ impl Resources {
     /// it holds ([`Fleet::holds_until`](crate::gatewayapi::fleets::fleet::Fleet)).
     #[must_use]
     pub fn changed_reads(&self, newer: &Self) -> FxHashSet<Read> {
-        let mut reads: FxHashSet<Read> = self
-            .changed_objects(newer)
-            .filter(|(kind, _)| !matches!(kind, ObjectKind::EndpointSlice | ObjectKind::ReferenceGrant))
-            .map(|(kind, key)| Read::new(ReadKind::Object(kind), key.clone()))
-            .collect();
+        let mut reads = self.changed_reads_by_key(newer);
         for Change { key: _, old, new } in self.gateways.changes(&newer.gateways) {
             for gateway in old.into_iter().chain(new) {
                 reads.insert(Read::named(ReadKind::GatewaysOfClass, &gateway.spec.gateway_class_name));

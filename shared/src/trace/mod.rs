@@ -37,6 +37,7 @@ use crate::explain::question::{Kind, Question};
 use crate::explain::report::Severity;
 use crate::explain::words::{count, list};
 use crate::xds::sends_away;
+use crate::xds::table::route_configuration::with_hosts;
 use crate::xds::table::{ResourceType, Table};
 use action::{Fate, Forward};
 use client::{Arrived, Refused};
@@ -49,6 +50,9 @@ use request::Request;
 
 /// How many routes that don't take a request are told of: a host can have thousands.
 const CONSIDERED: usize = 100;
+
+/// How many hosts are named where none is for a request.
+const SHOWN_HOSTS: usize = 5;
 
 /// Where `request` goes, if it is sent to `gateway` or else to the one that its host, port and address lead to.
 ///
@@ -127,7 +131,7 @@ fn followed(facts: &Facts<'_>, request: &Request, entry: &Entry, trace: Trace) -
         request.authority = request.authority.trim_end_matches('.').to_owned();
     }
     let configuration = match &door.manager.route_specifier {
-        Some(RouteSpecifier::Rds(rds)) => routes(table, &rds.route_config_name),
+        Some(RouteSpecifier::Rds(rds)) => routes(table, &rds.route_config_name, &request.authority),
         _ => None,
     };
     let Some(configuration) = configuration else {
@@ -274,7 +278,7 @@ fn lost(facts: &Facts<'_>, configuration: &RouteConfiguration, request: &Request
     }
     let own = configuration.virtual_hosts.iter().filter(|host| !sends_away(host));
     let domains = own.flat_map(|host| &host.domains);
-    let domains: Vec<&str> = domains.map(String::as_str).take(5).collect();
+    let domains: Vec<&str> = domains.map(String::as_str).take(SHOWN_HOSTS).collect();
     trace = trace.answered(404, "no route is for this host");
     trace.cause = Some(match domains.as_slice() {
         [] => "the listener has no route at all".to_owned(),
@@ -378,7 +382,15 @@ fn closed_door(trace: Trace, closed: Closed) -> Trace {
     }
 }
 
-/// The route configuration `name`.
-fn routes(table: &Table, name: &str) -> Option<RouteConfiguration> {
-    RouteConfiguration::decode(table.of(ResourceType::Route).get(name)?.body.as_ref()).ok()
+/// The route configuration `name`, with the hosts that may be for `authority` and the first few others.
+fn routes(table: &Table, name: &str, authority: &str) -> Option<RouteConfiguration> {
+    let may_fit = |domain: &str| {
+        domain.contains('*') || authority.get(..domain.len()).is_some_and(|host| host.eq_ignore_ascii_case(domain))
+    };
+    let mut seen = 0;
+    let some = with_hosts(&table.of(ResourceType::Route).get(name)?.body, |host| {
+        seen += 1;
+        seen <= SHOWN_HOSTS || host.domains().any(may_fit)
+    });
+    RouteConfiguration::decode(some.as_slice()).ok()
 }

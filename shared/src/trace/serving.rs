@@ -154,7 +154,7 @@ mod tests {
         let counted = |since, sent| [("cart".to_owned(), Requests { since, sent })].into();
         let (warmed, served) = of(AdminFacts { asked_at: 130, requests: counted(101, 3), ..AdminFacts::default() });
         assert_eq!((warmed, served), (Progress::Done("1 proxy".to_owned()), Progress::Done("3 requests".to_owned())));
-        let cold = vec!["cart".to_owned()];
+        let cold = ["cart".to_owned()].into();
         let (warmed, served) = of(AdminFacts {
             asked_at: 130,
             warming_clusters: cold,
@@ -164,7 +164,7 @@ mod tests {
         assert_eq!(warmed, Progress::NotYet("cluster cart waits at edge-1".to_owned()));
         assert_eq!(served, Progress::NotYet("no request yet".to_owned()));
         // Another's cluster is another's business, and what was said before says nothing.
-        let others = vec!["other".to_owned()];
+        let others = ["other".to_owned()].into();
         let other = AdminFacts { asked_at: 130, warming_clusters: others, ..AdminFacts::default() };
         assert!(matches!(of(other).0, Progress::Done(_)));
         assert!(matches!(of(AdminFacts { asked_at: 110, ..AdminFacts::default() }).0, Progress::NotYet(_)));

@@ -1,9 +1,9 @@
 //! What belongs to the fleet and to no HTTP route: the readiness listener, TCP and UDP, collectors of logs and traces,
 //! the proxies' own cluster and certificate.
 
+use super::cluster::add_cluster;
 use super::cluster::dns::ip_family;
 use super::cluster::source::{ClusterSource, Traffic};
-use super::cluster::{add_client_certificates, add_cluster};
 use super::listener::ready::ready_listener;
 use super::listener::tcp::{TcpContext, add_tcp_resources};
 use super::listener::udp::add_udp;
@@ -13,7 +13,7 @@ use super::table::ResourceType;
 use super::table::resources::Resources;
 use super::telemetry::access_log::log_clusters;
 use super::telemetry::tracing::collector_cluster;
-use super::tls::{sds, secrets};
+use super::tls::secrets;
 use crate::ir::destination::BackendCluster;
 use crate::ir::telemetry::metrics::Metrics;
 use crate::ir::traffic::health_check::ProxyHealthCheckLog;
@@ -82,12 +82,6 @@ pub(super) fn add_shared_cluster(
         return Err(Invalid::new("backendClusters", "the shared cluster has no backend"));
     };
     let settings = std::slice::from_ref(setting);
-    if let Some(tls) = setting.tls.as_deref() {
-        for url in sds::servers(&tls.tls.client_certificates, tls.tls.ca_certificate.as_ref()) {
-            resources.cluster(&sds::server_cluster(&url)?);
-        }
-    }
-    add_client_certificates(settings, resources);
     add_cluster(
         &ClusterSource {
             traffic: Traffic::of(traffic.as_ref()),

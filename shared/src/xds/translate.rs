@@ -232,7 +232,8 @@ fn update_listeners(
                 own
             }
         };
-        let (mut slots, hosts) = known.map(|state| (state.slots, state.hosts)).unwrap_or_default();
+        let (before, mut slots, hosts, mut problems) =
+            known.map(|state| (state.routes, state.slots, state.hosts, state.problems)).unwrap_or_default();
         let alt_svc = http3.then(|| alt_svc(listener.core.external_port));
         let context = RouteContext {
             listener,
@@ -243,13 +244,17 @@ fn update_listeners(
             location_headers: &location_headers,
             strict: options.strict,
         };
-        let routes = update(&mut slots, &listener.routes, &context);
+        let routes = update(&mut slots, &before, &listener.routes, &context);
+        if routes.problems || !keeps_fragments {
+            problems = slots.iter().flat_map(|slot| &slot.fragment.problems).cloned().collect();
+        }
         changes.removed.extend(routes.removed);
         changes.added.extend(routes.added);
-        let frame = HostFrame::new(&header, counts, options);
+        let frame = || HostFrame::new(&header, counts, options);
         let hosts = match routes.in_place {
-            Some(changed) if keeps_fragments => hosts.refreshed(&changed, &mut slots, &frame),
-            _ => VirtualHosts::new(&mut slots, &frame),
+            Some(changed) if keeps_fragments && changed.is_empty() => hosts,
+            Some(changed) if keeps_fragments => hosts.refreshed(&changed, &mut slots, &frame()),
+            _ => VirtualHosts::new(&mut slots, &frame()),
         };
         updated.push(Updated {
             hosts: routes.hosts || !keeps_fragments || !same_misdirected,
@@ -261,7 +266,9 @@ fn update_listeners(
             http3,
             location_headers,
             own,
+            routes: Arc::clone(&listener.routes),
             slots,
+            problems,
             hosts,
             misdirected,
             route_config,
@@ -278,10 +285,10 @@ fn update_listeners(
 
 /// The headers that say where clients are, if a route asks. Where none did, only one that is new can.
 fn location_headers(listener: &HttpListener, known: Option<&ListenerState>) -> Vec<&'static str> {
-    match known.filter(|known| known.location_headers.is_empty() && known.slots.len() == listener.routes.len()) {
+    match known.filter(|known| known.location_headers.is_empty() && known.routes.len() == listener.routes.len()) {
         Some(known) => {
             let new =
-                listener.routes.iter().zip(&known.slots).filter(|(route, slot)| !Arc::ptr_eq(route, &slot.source));
+                listener.routes.iter().zip(known.routes.iter()).filter(|(route, before)| !Arc::ptr_eq(route, before));
             geo_ip::headers(new.map(|(route, _)| &**route))
         }
         None => geo_ip::headers(listener.routes.iter().map(AsRef::as_ref)),
@@ -411,9 +418,7 @@ fn update_global(ir: &Xds, options: &Options, cache: &mut Cache, changes: &mut C
 
 /// All problems, in the order of what they are about.
 fn problems(cache: &Cache) -> Vec<Problem> {
-    let of_listeners = cache.listeners.iter().flat_map(|state| {
-        state.own.problems.iter().chain(state.slots.iter().flat_map(|slot| slot.fragment.problems.iter()))
-    });
+    let of_listeners = cache.listeners.iter().flat_map(|state| state.own.problems.iter().chain(&state.problems));
     let of_ports = cache.ports.values().flat_map(|port| &port.made.problems);
     let of_shared = cache.shared_clusters.values().flat_map(|shared| &shared.made.problems);
     of_ports.chain(of_listeners).chain(of_shared).chain(&cache.global.problems).cloned().collect()

@@ -3,9 +3,11 @@
 use gateway_tests::backend::Backend;
 use gateway_tests::certificates::{Authority, config_map, secret};
 use gateway_tests::client::get;
+use gateway_tests::envoy::free_port;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::{invariants, wait};
 
-use crate::Serving;
+use crate::{Serving, below_http};
 
 /// A BackendTLSPolicy on the Service `shop/vault`: the certificate is for `hostname`, signed by the authority in `config_map`.
 fn policy(hostname: &str, config_map: &str) -> String {
@@ -97,4 +99,64 @@ async fn alternative_names_count_in_place_of_the_host_name() {
         serving.agent.write("policy.yaml", &[&policy(&names, "ours"), &route]);
         serving.until(&get("shop.example.com/"), |answer| answer.status == status).await;
     }
+}
+
+/// A Gateway with this listener more, which shows backends a certificate of `authority`; `shop/vault` is spoken to by TLS.
+async fn showing(authority: &Authority, listener: &str, service: &str, route: &str) -> Option<Serving> {
+    let listeners = format!(
+        "  tls: {{backend: {{clientCertificateRef: {{name: client}}}}}}
+  listeners:
+  - {{name: more, {listener}, allowedRoutes: {{namespaces: {{from: All}}}}}}"
+    );
+    let gateway = GATEWAY.replace("port: 8080", "port: PORT").replace("  listeners:", &listeners);
+    let documents = [
+        service,
+        route,
+        &policy("vault.internal", "ours"),
+        &config_map("shop", "ours", authority),
+        &secret("infra", "client", &authority.certificate("edge.internal")),
+        &secret("infra", "web", &authority.certificate("shop.example.com")),
+    ];
+    let serving = Serving::with_gateway(&gateway, &documents).await?;
+    let served = async || serving.agent.snapshots().get("infra/edge").ok_or_else(String::new);
+    assert_eq!(invariants::broken(&wait::until("a snapshot", served).await.table), [] as [&str; 0]);
+    Some(serving)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_mirror_is_shown_it_too() {
+    let (authority, port) = (Authority::new(), free_port());
+    let backend = Backend::start_tls("vault", &authority.certificate("vault.internal"), Some(&authority)).await;
+    let [service, _] = vault(&backend);
+    let mirror = "{type: RequestMirror, requestMirror: {backendRef: {name: vault, port: 80}}}";
+    let route =
+        http_route("cart", &format!("  rules: [{{filters: [{mirror}], backendRefs: [{{name: cart, port: 80}}]}}]"));
+    let Some(serving) = showing(&authority, &format!("protocol: HTTP, port: {port}"), &service, &route).await else {
+        return;
+    };
+    serving.until(&get("shop.example.com/"), |_| backend.served() > 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn so_is_a_backend_of_connections_whose_tls_ends_at_the_gateway() {
+    let (authority, port) = (Authority::new(), free_port());
+    let backend = Backend::start_tls("vault", &authority.certificate("vault.internal"), Some(&authority)).await;
+    let [service, _] = vault(&backend);
+    let route = below_http::route("TLSRoute", "more", "  hostnames: [shop.example.com]", "{name: vault, port: 80}");
+    let listener = format!("protocol: TLS, port: {port}, tls: {{mode: Terminate, certificateRefs: [{{name: web}}]}}");
+    let Some(_serving) = showing(&authority, &listener, &service, &route).await else { return };
+    let ask = async || get("shop.example.com/").over_tls(port, authority.client_config()).await;
+    assert_eq!(wait::until("an answer", ask).await.backend(), "vault");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn datagrams_wait_for_no_certificate() {
+    let (port, behind) = (free_port(), below_http::answer_with("vault").await);
+    let service = service("shop", "vault", &[("127.0.0.1", behind)]).replace("protocol: TCP", "protocol: UDP");
+    let route = below_http::route("UDPRoute", "more", "", "{name: vault, port: 80}");
+    let listener = format!("protocol: UDP, port: {port}");
+    let Some(serving) = showing(&Authority::new(), &listener, &service, &route).await else { return };
+    assert_eq!(wait::until("an answer", async || below_http::asked(port).await).await, "vault");
+    let told = serving.agent.explain("UDPRoute", "shop", "more").await.to_string();
+    assert!(told.contains("datagrams go to Service shop/vault unencrypted"), "{told}");
 }

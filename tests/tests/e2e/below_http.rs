@@ -13,7 +13,7 @@ use tokio::net::UdpSocket;
 
 use crate::Serving;
 
-fn route(kind: &str, name: &str, hostnames: &str, backends: &str) -> String {
+pub(crate) fn route(kind: &str, name: &str, hostnames: &str, backends: &str) -> String {
     format!(
         "
 apiVersion: gateway.networking.k8s.io/v1
@@ -28,7 +28,7 @@ spec:
 }
 
 /// Answers each datagram with this name.
-async fn answer_with(name: &'static str) -> u16 {
+pub(crate) async fn answer_with(name: &'static str) -> u16 {
     let socket = UdpSocket::bind("127.0.0.1:0").await.expect("loopback has a free port");
     let port = socket.local_addr().expect("a bound socket has an address").port();
     tokio::spawn(async move {
@@ -41,7 +41,7 @@ async fn answer_with(name: &'static str) -> u16 {
 }
 
 /// Who answers a datagram from a client of its own.
-async fn asked(port: u16) -> Result<String, String> {
+pub(crate) async fn asked(port: u16) -> Result<String, String> {
     let socket = UdpSocket::bind("127.0.0.1:0").await.map_err(|error| error.to_string())?;
     socket.send_to(b"?", loopback(port)).await.map_err(|error| error.to_string())?;
     let mut answer = Vec::with_capacity(64);

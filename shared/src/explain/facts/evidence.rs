@@ -170,18 +170,16 @@ pub struct AdminFacts {
     /// Listeners that take traffic.
     pub active_listeners: Vec<String>,
     /// Listeners that wait for something, such as a certificate or a route configuration.
-    pub warming_listeners: Vec<String>,
+    pub warming_listeners: BTreeSet<String>,
     /// Route configurations that are loaded.
     pub routes: Vec<String>,
     /// Routes that count in the place of newer ones: those of a listener whose successor isn't there yet.
     pub older_routes: BTreeSet<String>,
-    /// Clusters that can be used.
-    pub active_clusters: Vec<String>,
     /// Clusters that wait for something, such as endpoints.
-    pub warming_clusters: Vec<String>,
-    /// Endpoints by cluster.
+    pub warming_clusters: BTreeSet<String>,
+    /// The clusters that can be used, with their endpoints.
     pub endpoints: BTreeMap<String, EndpointCount>,
-    /// Endpoints that count as healthy and are of no use all the same.
+    /// Endpoints that count as healthy and are of no use all the same, in the order of their clusters' names.
     pub ailing: Vec<Ailing>,
     /// What was sent to the clusters that were asked for by name.
     pub requests: BTreeMap<String, Requests>,

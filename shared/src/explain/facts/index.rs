@@ -14,7 +14,9 @@ use envoy_types::pb::envoy::extensions::filters::udp::udp_proxy::v3::{Route as U
 use envoy_types::pb::google::protobuf::Any;
 use envoy_types::pb::xds::r#type::matcher::v3::matcher::on_match::OnMatch;
 use prost::Message as _;
+use rustc_hash::FxHashMap;
 
+use crate::xds::table::route_configuration::hosts;
 use crate::xds::table::{ResourceType, Table};
 
 /// Which resource of a table holds what.
@@ -25,28 +27,7 @@ pub(crate) struct Index {
     /// By cluster: the listeners that send connections or datagrams straight to it.
     pub(super) proxied: BTreeMap<String, BTreeSet<String>>,
     /// By route: its route configuration and virtual host.
-    pub(super) hosts: BTreeMap<String, (String, String)>,
-}
-
-/// Envoy's `RouteConfiguration` as far as names go: all else is skipped, which is most of it.
-#[derive(prost::Message)]
-struct Hosts {
-    #[prost(message, repeated, tag = "2")]
-    virtual_hosts: Vec<Host>,
-}
-
-#[derive(prost::Message)]
-struct Host {
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(message, repeated, tag = "3")]
-    routes: Vec<Route>,
-}
-
-#[derive(prost::Message)]
-struct Route {
-    #[prost(string, tag = "14")]
-    name: String,
+    pub(super) hosts: FxHashMap<String, (String, String)>,
 }
 
 impl Index {
@@ -70,10 +51,9 @@ impl Index {
             }
         }
         for resource in table.of(ResourceType::Route).iter() {
-            let Ok(configuration) = Hosts::decode(resource.body.as_ref()) else { continue };
-            for host in configuration.virtual_hosts {
-                let place = (resource.name.to_string(), host.name);
-                index.hosts.extend(host.routes.into_iter().map(|route| (route.name, place.clone())));
+            for host in hosts(&resource.body) {
+                let place = || (resource.name.to_string(), host.name().to_owned());
+                index.hosts.extend(host.route_names().map(|route| (route.to_owned(), place())));
             }
         }
         index

@@ -41,7 +41,7 @@ impl<'f> Judge<'f> {
     pub(super) fn row(&self, part: &Part) -> Row {
         match part {
             Part::Object(kind, key) if self.readable.has(*kind, key) => {
-                row(self.facts.subject_of(*kind, key), String::new(), &self.report(*kind, key).layers)
+                row(self.facts.subject_of(*kind, key), String::new(), &layers(self.facts, *kind, key))
             }
             Part::Object(kind, key) => unread(&self.facts.subject_of(*kind, key)),
             Part::Listener(parent, name) => self.listener(parent, name),

@@ -2,42 +2,45 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rustc_hash::FxHashSet;
+
 use super::node::Tier;
 use super::part::Part;
-
-/// The parts next to one, in one direction.
-type Neighbours = BTreeMap<Part, BTreeSet<Part>>;
 
 /// Parts, some of which stand below others.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Links {
-    below: Neighbours,
-    above: Neighbours,
+    /// Every part, with the few that it stands on, in order.
+    above: BTreeMap<Part, Vec<Part>>,
+    /// The parts that others stand on, with these.
+    below: BTreeMap<Part, BTreeSet<Part>>,
 }
 
 impl Links {
     /// Adds a part, whatever it stands on.
     pub(super) fn put(&mut self, part: &Part) {
-        self.below.entry(part.clone()).or_default();
         self.above.entry(part.clone()).or_default();
     }
 
     /// Adds two parts, one below the other.
     pub(super) fn add(&mut self, upper: &Part, lower: &Part) {
-        self.put(upper);
-        self.put(lower);
-        self.below.entry(upper.clone()).or_default().insert(lower.clone());
-        self.above.entry(lower.clone()).or_default().insert(upper.clone());
+        if !self.below.contains_key(upper) {
+            self.put(upper);
+        }
+        if self.below.entry(upper.clone()).or_default().insert(lower.clone()) {
+            let above = self.above.entry(lower.clone()).or_default();
+            above.insert(above.partition_point(|other| other < upper), upper.clone());
+        }
     }
 
     /// Whether a part is among them.
     pub(super) fn has(&self, part: &Part) -> bool {
-        self.below.contains_key(part)
+        self.above.contains_key(part)
     }
 
     /// Every part, in order.
     pub(super) fn parts(&self) -> impl Iterator<Item = &Part> {
-        self.below.keys()
+        self.above.keys()
     }
 
     /// Every two parts of which the second stands below the first.
@@ -46,62 +49,53 @@ impl Links {
     }
 
     /// What `part` stands directly below.
-    pub(super) fn above(&self, part: &Part) -> impl Iterator<Item = &Part> {
+    pub(super) fn above<'l>(&'l self, part: &Part) -> impl Iterator<Item = &'l Part> + use<'l> {
         self.above.get(part).into_iter().flatten()
     }
 
+    /// What stands directly below `part`.
+    fn below<'l>(&'l self, part: &Part) -> impl Iterator<Item = &'l Part> + use<'l> {
+        self.below.get(part).into_iter().flatten()
+    }
+
     /// These parts with all they stand on and all that stands on them, and the policies on any of it.
-    pub(super) fn around(&self, start: BTreeSet<Part>) -> Self {
-        let mut kept = reach(&self.above, start.clone());
-        kept.extend(reach(&self.below, start));
-        let policies: Vec<Part> = kept.iter().flat_map(|part| self.policies(part)).cloned().collect();
-        kept.extend(policies);
-        self.only(&kept)
+    pub(super) fn around(&self, start: &[Part]) -> Self {
+        let mut kept = reach(start, |part| self.above(part));
+        kept.extend(reach(start, |part| self.below(part)));
+        let policies = kept.iter().flat_map(|part| self.below(part)).filter(|it| it.tier() == Tier::Policy);
+        kept.extend(policies.collect::<Vec<_>>());
+        self.only(&|part| kept.contains(part))
     }
 
-    /// The policies on `part`.
-    fn policies(&self, part: &Part) -> impl Iterator<Item = &Part> {
-        self.below.get(part).into_iter().flatten().filter(|it| it.tier() == Tier::Policy)
-    }
-
-    /// Nothing but these parts.
-    pub(super) fn only(&self, kept: &BTreeSet<Part>) -> Self {
-        let only = |neighbours: &Neighbours| {
-            let of =
-                |(part, next): (&Part, &BTreeSet<Part>)| (part.clone(), next.intersection(kept).cloned().collect());
-            neighbours.iter().filter(|(part, _)| kept.contains(part)).map(of).collect()
-        };
-        Self { below: only(&self.below), above: only(&self.above) }
+    /// Nothing but the parts that are kept.
+    fn only(&self, is_kept: &dyn Fn(&Part) -> bool) -> Self {
+        let kept = |part: &&Part| is_kept(part);
+        let above = self.above.iter().filter(|(part, _)| is_kept(part));
+        let below = self.below.iter().filter(|(part, _)| is_kept(part));
+        Self {
+            above: above.map(|(part, next)| (part.clone(), next.iter().filter(kept).cloned().collect())).collect(),
+            below: below.map(|(part, next)| (part.clone(), next.iter().filter(kept).cloned().collect())).collect(),
+        }
     }
 
     /// Without these parts, and without what stood on nothing but them.
-    pub(super) fn without(&self, gone: &BTreeSet<Part>) -> Self {
-        let mut gone = gone.clone();
-        loop {
-            let orphans: Vec<&Part> = self
-                .above
-                .iter()
-                .filter(|(part, above)| !gone.contains(part) && !above.is_empty() && above.is_subset(&gone))
-                .map(|(part, _)| part)
-                .collect();
-            if orphans.is_empty() {
-                break;
+    pub(super) fn without<'l>(&'l self, mut going: Vec<&'l Part>) -> Self {
+        let mut gone = FxHashSet::default();
+        while let Some(part) = going.pop() {
+            if gone.insert(part) {
+                going.extend(self.below(part).filter(|lower| self.above(lower).all(|upper| gone.contains(upper))));
             }
-            gone.extend(orphans.into_iter().cloned().collect::<Vec<_>>());
         }
-        self.only(&self.parts().filter(|part| !gone.contains(part)).cloned().collect())
+        self.only(&|part| !gone.contains(part))
     }
 }
 
 /// What is reached from `start` step by step, `start` included.
-fn reach(next: &Neighbours, start: BTreeSet<Part>) -> BTreeSet<Part> {
-    let mut reached = start.clone();
-    let mut ahead: Vec<Part> = start.into_iter().collect();
+fn reach<'p, N: Iterator<Item = &'p Part>>(start: &'p [Part], next: impl Fn(&Part) -> N) -> FxHashSet<&'p Part> {
+    let (mut reached, mut ahead) = (FxHashSet::default(), Vec::from_iter(start));
     while let Some(part) = ahead.pop() {
-        for neighbour in next.get(&part).into_iter().flatten() {
-            if reached.insert(neighbour.clone()) {
-                ahead.push(neighbour.clone());
-            }
+        if reached.insert(part) {
+            ahead.extend(next(part));
         }
     }
     reached

@@ -10,7 +10,7 @@ use crate::gatewayapi::engine::assembly::RouteId;
 use crate::gatewayapi::parent::Parent;
 
 /// One thing that others stand on, or that stands on others.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) enum Part {
     /// A class, Gateway, ListenerSet, Route or policy.
     Object(Kind, ObjectKey),
@@ -32,7 +32,7 @@ pub(super) enum Part {
 }
 
 /// What a reference of a rule names.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct Backend {
     /// The kind: mostly Service.
     pub(super) kind: String,

@@ -64,11 +64,11 @@ impl Selection {
             let is_meant =
                 |kind: Kind| !filter.objects.is_empty() || kind.is_namespaced() && !matches!(kind, Kind::Used(_));
             let asked = concern::objects(facts, filter).into_iter().filter(|(kind, _)| is_meant(*kind));
-            let start: BTreeSet<Part> = asked
+            let start: Vec<Part> = asked
                 .filter(|(kind, key)| selection.readable.has(*kind, key))
                 .flat_map(|(kind, key)| selection.meant(facts, kind, &key))
                 .collect();
-            selection.links = selection.links.around(start);
+            selection.links = selection.links.around(&start);
         }
         selection
     }

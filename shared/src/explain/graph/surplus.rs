@@ -1,6 +1,6 @@
 //! What is counted instead of shown: a picture of everything shows nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::judge::Judge;
 use super::links::Links;
@@ -27,8 +27,7 @@ fn of_tier(links: Links, tier: Tier, limit: usize, judge: &Judge<'_>) -> Links {
         // One that hangs on several is counted once.
         more.entry(links.above(part).next()).or_default().push(*state);
     }
-    let gone: BTreeSet<Part> = surplus.iter().map(|(_, part)| (*part).clone()).collect();
-    let mut left = links.without(&gone);
+    let mut left = links.without(surplus.iter().map(|(_, part)| *part).collect());
     for (above, states) in more {
         let counted = Part::More { tier, below: above.map(|above| Box::new(above.clone())), states };
         match above {

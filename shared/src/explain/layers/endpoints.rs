@@ -15,6 +15,9 @@ pub(super) fn dead<'a>(admin: &'a AdminFacts, cluster: &'a str) -> impl Iterator
 
 /// What is wrong with endpoints of `cluster`: one finding for each kind of trouble.
 pub(in crate::explain) fn findings(admin: &AdminFacts, cluster: &str, subject: &Subject) -> Vec<Finding> {
+    if ailing(admin, cluster).next().is_none() {
+        return Vec::new();
+    }
     let total = admin.endpoints.get(cluster).map_or(0, |count| count.total);
     let of = |trouble: fn(&Ailment) -> bool, severity: Severity, (one, several): (&str, &str)| {
         let found: Vec<&Ailing> = ailing(admin, cluster).filter(|it| trouble(&it.what)).collect();
@@ -47,7 +50,8 @@ pub(in crate::explain) fn findings(admin: &AdminFacts, cluster: &str, subject: &
 
 /// The endpoints of `cluster` that something is wrong with.
 pub(crate) fn ailing<'a>(admin: &'a AdminFacts, cluster: &'a str) -> impl Iterator<Item = &'a Ailing> {
-    admin.ailing.iter().filter(move |it| it.cluster == cluster)
+    let first = admin.ailing.partition_point(|it| it.cluster.as_str() < cluster);
+    admin.ailing.iter().skip(first).take_while(move |it| it.cluster == cluster)
 }
 
 /// `10.1.0.4:8080, no connection for 40 s: the last 12 attempts failed`.

@@ -65,6 +65,7 @@ pub(in crate::explain) fn layer(facts: &Facts<'_>, route: &RouteFragment, parent
         }
         findings.extend(without_ready_endpoints(facts, route, parent));
         findings.extend(without_effect(facts, parent));
+        findings.extend(unencrypted_datagrams(facts, route, parent));
         findings.extend(reference_fault::others(facts, route, parent));
     }
     if parents.iter().any(|parent| matches!(parent.outcome, ParentOutcome::Ours { .. })) {
@@ -109,7 +110,7 @@ fn settings<'d>(
 
 /// A finding for each backend all of whose endpoints are known and none is ready: Envoy gets them as draining.
 fn without_ready_endpoints(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
-    let subject = facts.subject(route.kind.kind(), &route.key);
+    let subject = || facts.subject(route.kind.kind(), &route.key);
     let manifest = LazyCell::new(|| facts.route_manifest(route.kind, &route.key));
     let mut findings = Vec::new();
     let routes = parent.attachments().flat_map(|(listener, _, routes)| routes.iter().map(move |it| (listener, it)));
@@ -128,7 +129,7 @@ fn without_ready_endpoints(facts: &Facts<'_>, route: &RouteFragment, parent: &Pa
             );
             let total = setting.endpoints.len();
             let finding = catalogue::NO_READY_ENDPOINTS
-                .found(subject.clone(), format!("none of the {} of {name} is ready", count(total, "endpoint")));
+                .found(subject(), format!("none of the {} of {name} is ready", count(total, "endpoint")));
             let finding =
                 Finding { path: setting.metadata.as_ref().and_then(|it| reference_to(&manifest, it)), ..finding }
                     .fact("refers to", name.clone())
@@ -157,6 +158,22 @@ fn without_effect(facts: &Facts<'_>, parent: &ParentDecision) -> Vec<Finding> {
         Some(finding.at(path).fix("nothing, if you can do without it"))
     };
     backends.filter_map(found).collect()
+}
+
+/// Backends of a UDPRoute for which TLS is asked. That is about their connections alone (GEP-1897).
+fn unencrypted_datagrams(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
+    let of_udp = parent.below_http().filter(|(_, it)| matches!(it, Layer4Route::Udp(_)));
+    let backends = of_udp.filter_map(|(listener, it)| Some(settings(listener, it.destination()?))).flatten();
+    let found = |backend: &ResourceMetadata| {
+        let ResourceMetadata { kind, namespace, name, .. } = backend;
+        let cause =
+            format!("datagrams go to {kind} {namespace}/{name} unencrypted: the TLS it asks for is for TCP alone");
+        let finding = catalogue::NO_EFFECT_YET.found(facts.subject(route.kind.kind(), &route.key), cause);
+        let path = reference_to(&facts.route_manifest(route.kind, &route.key), backend);
+        Finding { path, ..finding }
+            .fix("have client and backend encrypt by themselves, and ask for TLS on TCP ports only")
+    };
+    backends.filter(|it| it.tls.is_some()).filter_map(|it| it.metadata.as_deref()).map(found).collect()
 }
 
 /// Where a Route's manifest names the backend that `metadata` is about.

@@ -58,6 +58,9 @@ pub(in crate::explain) fn findings(
             below_http(facts, ir_key, &decision.ir_name, piece, &mut shares);
         }
     }
+    if shares.lost.is_empty() {
+        return Vec::new();
+    }
     let subject = facts.subject(route.kind.kind(), &route.key);
     let severity = if shares.lost_ones == shares.asked { Severity::Error } else { Severity::Warning };
     let finding = |(winner, what): (&Winner, &BTreeSet<String>)| {

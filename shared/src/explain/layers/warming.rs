@@ -85,7 +85,6 @@ fn of_proxy(node: &str, admin: &AdminFacts, pieces: &Pieces, subject: &Subject) 
         warming_listeners,
         routes,
         older_routes,
-        active_clusters,
         warming_clusters,
         endpoints,
         ailing: _,
@@ -110,11 +109,12 @@ fn of_proxy(node: &str, admin: &AdminFacts, pieces: &Pieces, subject: &Subject) 
         }
     }
     for name in &pieces.clusters {
-        if warming_clusters.contains(name) && !active_clusters.contains(name) {
+        let active = endpoints.get(name);
+        if warming_clusters.contains(name) && active.is_none() {
             found(catalogue::CLUSTER_WARMING, format!("cluster {name} is still warming"));
-        } else if !active_clusters.contains(name) {
+        } else if active.is_none() {
             found(catalogue::NOT_LOADED, format!("cluster {name} isn't loaded"));
-        } else if let Some(count) = endpoints.get(name).filter(|count| count.healthy == 0)
+        } else if let Some(count) = active.filter(|count| count.healthy == 0)
             && endpoints::dead(admin, name).next().is_none()
         {
             let cause = match count.total {
@@ -189,7 +189,6 @@ mod tests {
         AdminFacts {
             active_listeners: vec!["tcp-80".to_owned()],
             routes: vec!["infra/edge/http".to_owned()],
-            active_clusters: vec!["cart".to_owned()],
             endpoints: BTreeMap::from([("cart".to_owned(), EndpointCount { healthy: 2, total: 3 })]),
             ..AdminFacts::default()
         }
@@ -225,9 +224,9 @@ mod tests {
     fn what_warms_or_has_nothing_healthy_does_not_serve() {
         let code = |admin| ask(Known::Is(admin)).findings.first().map(|finding| finding.code.clone());
         let warming =
-            AdminFacts { active_listeners: Vec::new(), warming_listeners: vec!["tcp-80".to_owned()], ..loaded() };
+            AdminFacts { active_listeners: Vec::new(), warming_listeners: ["tcp-80".to_owned()].into(), ..loaded() };
         assert_eq!(code(warming).as_deref(), Some("EGX-5101"));
-        let cold = AdminFacts { active_clusters: Vec::new(), warming_clusters: vec!["cart".to_owned()], ..loaded() };
+        let cold = AdminFacts { endpoints: [].into(), warming_clusters: ["cart".to_owned()].into(), ..loaded() };
         assert_eq!(code(cold).as_deref(), Some("EGX-5102"));
         let sick = BTreeMap::from([("cart".to_owned(), EndpointCount { healthy: 0, total: 3 })]);
         assert_eq!(code(AdminFacts { endpoints: sick, ..loaded() }).as_deref(), Some("EGX-5103"));

@@ -43,7 +43,7 @@ struct Position {
 }
 
 /// The routes of one listener.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct ListenerRoutes {
     entries: BTreeMap<Position, Arc<ir::route::http::HttpRoute>>,
     /// Those below HTTP, in the order of their objects.
@@ -62,7 +62,7 @@ struct ListenerRoutes {
 }
 
 /// The routes of all listeners of all fleets.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::gatewayapi) struct Assembly {
     /// By the listener's IR name, which is unique across fleets.
     listeners: BTreeMap<Arc<str>, ListenerRoutes>,

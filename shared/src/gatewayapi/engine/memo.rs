@@ -1,5 +1,6 @@
 //! Kept results: each with what it looked up, made again only when one of those answers changed.
 
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, Hash};
 use std::sync::Arc;
@@ -9,12 +10,12 @@ use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 use crate::resources::Read;
 
 /// Kept results of type `V`, by `K`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Memo<K, V> {
     entries: FxHashMap<Arc<K>, Entry<V>>,
     /// Who looked up what, so that a change finds its readers without asking everyone. Each has a reader: `None` is where a search
     /// for those of one look-up begins.
-    readers: BTreeSet<(Fingerprint, Option<Arc<K>>)>,
+    readers: BTreeSet<(Fingerprint, Option<Reader<K>>)>,
     /// The look-ups that no object answers, and how many results made each.
     leading_out: FxHashMap<Read, usize>,
 }
@@ -29,7 +30,31 @@ impl Fingerprint {
     }
 }
 
-#[derive(Debug)]
+/// A key of `entries`, told from others by where it is: thousands read one Gateway, and their names take long to compare.
+#[derive(Clone, Debug)]
+struct Reader<K>(Arc<K>);
+
+impl<K> Ord for Reader<K> {
+    fn cmp(&self, other: &Self) -> Ordering {
+        Arc::as_ptr(&self.0).cmp(&Arc::as_ptr(&other.0))
+    }
+}
+
+impl<K> PartialOrd for Reader<K> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl<K> PartialEq for Reader<K> {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl<K> Eq for Reader<K> {}
+
+#[derive(Clone, Debug)]
 struct Entry<V> {
     value: Arc<V>,
     reads: Box<[Fingerprint]>,
@@ -54,7 +79,7 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
     pub fn readers_of(&self, changed: &FxHashSet<Read>) -> Vec<K> {
         let of = |read| self.readers.range((read, None)..).take_while(move |(other, _)| *other == read);
         let readers = changed.iter().map(Fingerprint::of).flat_map(of);
-        let mut keys: Vec<K> = readers.filter_map(|(_, key)| key.as_deref().cloned()).collect();
+        let mut keys: Vec<K> = readers.filter_map(|(_, reader)| Some(K::clone(&reader.as_ref()?.0))).collect();
         keys.sort_unstable();
         keys.dedup();
         keys
@@ -72,7 +97,7 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
         }
         self.remove(&key);
         let key = Arc::new(key);
-        self.readers.extend(reads.iter().map(|read| (*read, Some(Arc::clone(&key)))));
+        self.readers.extend(reads.iter().map(|read| (*read, Some(Reader(Arc::clone(&key))))));
         for read in &leading_out {
             *self.leading_out.entry(read.clone()).or_default() += 1;
         }
@@ -83,7 +108,7 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
     pub fn remove(&mut self, key: &K) {
         let Some((key, Entry { value: _, reads, leading_out })) = self.entries.remove_entry(key) else { return };
         for read in reads {
-            self.readers.remove(&(read, Some(Arc::clone(&key))));
+            self.readers.remove(&(read, Some(Reader(Arc::clone(&key)))));
         }
         for read in &leading_out {
             match self.leading_out.get_mut(read) {

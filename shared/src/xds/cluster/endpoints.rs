@@ -6,41 +6,47 @@ use crate::ir::destination::{DestinationEndpoint, DestinationSetting};
 use crate::ir::traffic::health_check::HealthCheck;
 use crate::ir::traffic::load_balancer::{LoadBalancer, WeightedZoneConfig};
 use crate::xds::message::address::{pipe, socket};
-use crate::xds::message::metadata::metadata;
+use crate::xds::message::encode::{encode, put_field};
+use crate::xds::message::metadata::{Holder, with_metadata};
 use crate::xds::message::pb::core::{self, HealthStatus, socket_address::Protocol};
 use crate::xds::message::pb::endpoint::{
-    ClusterLoadAssignment, Endpoint, LbEndpoint, LocalityLbEndpoints, endpoint::HealthCheckConfig,
-    lb_endpoint::HostIdentifier,
+    Endpoint, LbEndpoint, LocalityLbEndpoints, endpoint::HealthCheckConfig, lb_endpoint::HostIdentifier,
 };
 use crate::xds::message::values::{structure, text, uint32};
 use crate::xds::problem::Invalid;
 
-/// The assignment of the cluster `name`.
+/// Field numbers of `ClusterLoadAssignment`.
+const CLUSTER_NAME: u32 = 1;
+const ENDPOINTS: u32 = 2;
+
+/// The encoded assignment of the cluster `name`.
 pub(in crate::xds) fn load_assignment(
     name: &str,
     settings: &[DestinationSetting],
     health_check: Option<&HealthCheck>,
     load_balancer: Option<&LoadBalancer>,
-) -> Result<ClusterLoadAssignment, Invalid> {
+) -> Result<Vec<u8>, Invalid> {
     let weighted_zones = load_balancer.map_or(&[][..], |balancer| &balancer.weighted_zones);
     let prefer_local = load_balancer.is_some_and(|balancer| balancer.prefer_local.is_some());
-    let mut localities = Vec::with_capacity(settings.len());
+    let mut assignment = Vec::with_capacity(512);
+    put_field(&mut assignment, CLUSTER_NAME, name.as_bytes());
     for (index, setting) in settings.iter().enumerate() {
         let marker = setting.tls.as_ref().map(|_| transport_socket_marker(&transport_socket_name(name, index)));
         let endpoint = |source: &DestinationEndpoint| lb_endpoint(source, marker.clone(), health_check);
+        let mut add = |locality: &LocalityLbEndpoints| {
+            let locality = with_metadata(encode(locality), Holder::Locality, setting.metadata.as_deref());
+            put_field(&mut assignment, ENDPOINTS, &locality);
+        };
         if !weighted_zones.is_empty() {
-            localities.extend(by_zone(setting, Some(weighted_zones), endpoint)?);
+            by_zone(setting, Some(weighted_zones), endpoint)?.iter().for_each(add);
         } else if prefer_local || setting.prefer_local.is_some() {
-            localities.extend(by_zone(setting, None, endpoint)?);
+            by_zone(setting, None, endpoint)?.iter().for_each(add);
         } else {
-            localities.push(by_backend(setting, endpoint)?);
+            add(&by_backend(setting, endpoint)?);
         }
     }
-    Ok(ClusterLoadAssignment {
-        cluster_name: name.to_owned(),
-        endpoints: localities,
-        ..ClusterLoadAssignment::default()
-    })
+    assignment.shrink_to_fit();
+    Ok(assignment)
 }
 
 /// The name that ties endpoints of one setting to the transport socket with its TLS options.
@@ -65,7 +71,6 @@ fn by_backend(
         lb_endpoints: setting.endpoints.iter().map(endpoint).collect::<Result<_, _>>()?,
         load_balancing_weight: Some(uint32(locality_weight(setting.weight.unwrap_or(1))?)),
         priority: setting.priority.unwrap_or_default(),
-        metadata: metadata(setting.metadata.as_deref()),
         ..LocalityLbEndpoints::default()
     })
 }
@@ -93,7 +98,6 @@ fn by_zone(
                 lb_endpoints,
                 load_balancing_weight: weight_of(zone),
                 priority: setting.priority.unwrap_or_default(),
-                metadata: metadata(setting.metadata.as_deref()),
                 ..LocalityLbEndpoints::default()
             })
         })
@@ -144,7 +148,10 @@ fn health_check_config(check: &HealthCheck, source: &DestinationEndpoint) -> Opt
 
 #[cfg(test)]
 mod tests {
+    use prost::Message as _;
+
     use super::*;
+    use crate::xds::message::pb::endpoint::ClusterLoadAssignment;
 
     fn endpoint(host: &str, zone: &str) -> DestinationEndpoint {
         DestinationEndpoint {
@@ -162,6 +169,7 @@ mod tests {
     #[test]
     fn a_backends_weight_is_its_localitys() {
         let made = load_assignment("c", &[setting(vec![endpoint("1.1.1.1", "z")])], None, None).unwrap();
+        let made = ClusterLoadAssignment::decode(made.as_slice()).unwrap();
         let locality = made.endpoints.first().unwrap();
         assert_eq!(locality.load_balancing_weight.unwrap().value, 3);
         assert_eq!(locality.locality.as_ref().unwrap().region, "s");
@@ -173,6 +181,7 @@ mod tests {
         let balancer = LoadBalancer { weighted_zones: vec![weight("b", 7), weight("c", 0)], ..LoadBalancer::default() };
         let settings = [setting(vec![endpoint("1.1.1.3", "c"), endpoint("1.1.1.1", "b"), endpoint("1.1.1.2", "a")])];
         let made = load_assignment("c", &settings, None, Some(&balancer)).unwrap();
+        let made = ClusterLoadAssignment::decode(made.as_slice()).unwrap();
         let zones: Vec<(String, Option<u32>)> = made
             .endpoints
             .into_iter()

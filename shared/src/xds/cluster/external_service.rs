@@ -3,9 +3,9 @@
 
 use http::Uri;
 
+use super::add_cluster;
 use super::destination::EndpointType;
 use super::source::{ClusterSource, Traffic};
-use super::{add_client_certificates, add_cluster};
 use crate::api::duration::Duration;
 use crate::ir::destination::{DestinationAddressType, DestinationEndpoint, DestinationSetting, RouteDestination};
 use crate::ir::traffic::TrafficFeatures;
@@ -16,7 +16,7 @@ use crate::xds::message::values::duration;
 use crate::xds::problem::Invalid;
 use crate::xds::route::retry::service_retry;
 use crate::xds::table::resources::Resources;
-use crate::xds::tls::{sds, upstream::public_socket};
+use crate::xds::tls::upstream::public_socket;
 
 /// How long an answer may take where nothing is said.
 pub(in crate::xds) const TIMEOUT: Duration = Duration::from_secs(10);
@@ -62,16 +62,10 @@ impl ExternalService<'_> {
     }
 
     /// Adds its cluster with endpoints and secrets.
-    pub(in crate::xds) fn add_to(&self, resources: &mut Resources) -> Result<(), Invalid> {
+    pub(in crate::xds) fn add_to(&self, resources: &mut Resources, strict: bool) -> Result<(), Invalid> {
         let traffic = Traffic::of(self.traffic.map(|traffic| &traffic.cluster));
         if let Some(destination) = self.own_destination() {
-            for tls in destination.settings.iter().filter_map(|setting| setting.tls.as_deref()) {
-                for url in sds::servers(&tls.tls.client_certificates, tls.tls.ca_certificate.as_ref()) {
-                    resources.cluster(&sds::server_cluster(&url)?);
-                }
-            }
-            add_client_certificates(&destination.settings, resources);
-            return add_cluster(&ClusterSource { traffic, ..ClusterSource::of(destination) }, resources);
+            return add_cluster(&ClusterSource { traffic, strict, ..ClusterSource::of(destination) }, resources);
         }
         let server = Server::of(self.url)?;
         let name = server.cluster_name();
@@ -88,6 +82,7 @@ impl ExternalService<'_> {
             &ClusterSource {
                 traffic,
                 endpoint_type,
+                strict,
                 transport_socket: socket.as_ref(),
                 ..ClusterSource::new(&name, &settings)
             },

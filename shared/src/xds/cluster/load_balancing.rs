@@ -58,7 +58,7 @@ pub(super) fn load_balancing(
     // Each backend is a locality, and so is each zone.
     let has_weights = (strict && settings.len() > 1) || !balancer.weighted_zones.is_empty();
     if let Some(source) = &balancer.endpoint_override {
-        let fallback = has_weights.then(|| chosen(balancer, localities(near), has_weights)).flatten();
+        let fallback = (strict && has_weights).then(|| chosen(balancer, localities(near), has_weights)).flatten();
         return Some(endpoint_override(source, balancer, fallback));
     }
     chosen(balancer, localities(near), has_weights)
@@ -168,7 +168,7 @@ fn endpoint_override(
     } else if balancer.consistent_hash.is_some() {
         policy("maglev", &Maglev::default())
     } else if let Some(utilization) = &balancer.backend_utilization {
-        backend_utilization(utilization, false)
+        backend_utilization(utilization, !balancer.weighted_zones.is_empty())
     } else {
         policy(LEAST_REQUEST, &LeastRequest::default())
     };

@@ -18,8 +18,8 @@ use std::borrow::Cow;
 
 use super::http_filters::admission_control;
 use super::message::config_source::ads_with_default_wait;
-use super::message::encode::pack;
-use super::message::metadata::metadata;
+use super::message::encode::{encode, insert_field, pack};
+use super::message::metadata::{Holder, with_metadata};
 use super::message::pb::cluster::{
     Cluster, TrackClusterStats, UpstreamConnectionOptions, cluster,
     cluster::{ClusterDiscoveryType, TransportSocketMatch},
@@ -33,12 +33,13 @@ use super::problem::Invalid;
 use super::table::ResourceType;
 use super::table::resources::Resources;
 use super::tls::{
-    secrets,
+    sds, secrets,
     upstream::{placeholder_socket, upstream_socket},
 };
 use crate::ir::destination::{AppProtocol, DestinationSetting};
 use crate::ir::listener::client_connection::TcpKeepalive;
 use crate::ir::telemetry::metrics::Metrics;
+use crate::ir::tls::TlsUpstreamConfig;
 use crate::ir::traffic::connection::Preconnect;
 use crate::xds::http_filters::security::credential_injector;
 use circuit_breaker::circuit_breakers;
@@ -55,6 +56,8 @@ const BUFFER_LIMIT: u32 = 32 * 1024;
 const CONNECT_SECONDS: i64 = 10;
 /// Envoy's own panic threshold, which needn't be sent.
 const DEFAULT_PANIC_THRESHOLD: u32 = 50;
+/// The field number of `Cluster.load_assignment`.
+const LOAD_ASSIGNMENT: u32 = 33;
 
 /// Adds the cluster, its endpoints and its secrets. Where something of that is wrong, one without endpoints takes its place:
 /// whoever names the cluster has to find it. Envoy Gateway has none there.
@@ -70,40 +73,41 @@ pub(super) fn add_cluster(source: &ClusterSource<'_>, resources: &mut Resources)
 fn add_whole(source: &ClusterSource<'_>, resources: &mut Resources) -> Result<(), Invalid> {
     let assignment =
         load_assignment(source.name, source.settings, source.traffic.health_check, source.traffic.load_balancer)?;
-    let (mut cluster, credential) = build(source)?;
+    let (cluster, credential) = build(source)?;
+    let mut cluster = with_metadata(encode(&cluster), Holder::Cluster, source.metadata);
     for tls in source.settings.iter().filter_map(|setting| setting.tls.as_deref()) {
-        let Some(authority) = &tls.tls.ca_certificate else { continue };
-        if tls.insecure_skip_verify {
-            continue;
-        }
-        if tls.use_system_trust_store {
-            resources.secret(secrets::system_authorities(&authority.name));
-        } else {
-            resources.optional_secret(secrets::authority(authority, None));
-        }
+        add_secrets(tls, resources)?;
     }
     match source.endpoint_type {
         EndpointType::Static => {
-            resources.endpoints(&assignment);
+            resources.add_encoded(ResourceType::Endpoints, source.name, assignment);
             if !resources.has(ResourceType::Endpoints, source.name) {
                 return Ok(());
             }
         }
-        EndpointType::Dns => cluster.load_assignment = Some(assignment),
+        EndpointType::Dns => insert_field(&mut cluster, LOAD_ASSIGNMENT, &assignment, |other| other < LOAD_ASSIGNMENT),
         EndpointType::DynamicResolver => {}
     }
-    resources.cluster(&cluster);
+    resources.add_encoded(ResourceType::Cluster, source.name, cluster);
     resources.optional_secret(credential);
     Ok(())
 }
 
-/// Adds the certificates that the agent serves for connections to these backends.
-pub(super) fn add_client_certificates(settings: &[DestinationSetting], resources: &mut Resources) {
-    for tls in settings.iter().filter_map(|setting| setting.tls.as_deref()) {
-        for certificate in &tls.tls.client_certificates {
-            resources.optional_secret(secrets::certificate(certificate));
-        }
+/// Adds what a connection by TLS refers to: what the proxy shows, whom it trusts, and the servers of others that have these.
+fn add_secrets(upstream: &TlsUpstreamConfig, resources: &mut Resources) -> Result<(), Invalid> {
+    let (certificates, authority) = (&upstream.tls.client_certificates, upstream.tls.ca_certificate.as_ref());
+    for url in sds::servers(certificates, authority) {
+        resources.cluster(&sds::server_cluster(&url)?);
     }
+    for certificate in certificates {
+        resources.optional_secret(secrets::certificate(certificate));
+    }
+    match authority.filter(|_| !upstream.insecure_skip_verify) {
+        Some(system) if upstream.use_system_trust_store => resources.secret(secrets::system_authorities(&system.name)),
+        Some(authority) => resources.optional_secret(secrets::authority(authority, None)),
+        None => {}
+    }
+    Ok(())
 }
 
 fn build(source: &ClusterSource<'_>) -> Result<(Cluster, Option<super::message::pb::tls::Secret>), Invalid> {
@@ -152,7 +156,6 @@ fn build(source: &ClusterSource<'_>) -> Result<(Cluster, Option<super::message::
             .backend_connection
             .and_then(|connection| connection.preconnect.as_ref())
             .and_then(preconnect),
-        metadata: metadata(source.metadata),
         // An endpoint taken out of DNS or EDS is gone, whatever its health check still says.
         ignore_health_on_host_removal: true,
         connect_timeout: Some(

@@ -29,6 +29,10 @@ pub(super) fn apply(
     table: &mut Table,
     patch: impl FnOnce(&mut Table),
 ) -> Heard {
+    if options.extension_servers.is_empty() {
+        patch(table);
+        return Heard::default();
+    }
     let mut asking = Asking::new(&options.extension_servers, answers, std::mem::take(judged));
     let lost = clusters::apply(ir, &mut asking, table);
     routes::apply(ir, &lost, &mut asking, table);

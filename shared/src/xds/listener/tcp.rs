@@ -15,7 +15,7 @@ use crate::xds::cluster::destination::{needs_own_cluster, single_cluster_name};
 use crate::xds::cluster::dns::cache;
 use crate::xds::cluster::proxy_protocol::expect_proxy_protocol;
 use crate::xds::cluster::source::{ClusterSource, Traffic};
-use crate::xds::cluster::{add_client_certificates, add_cluster, empty};
+use crate::xds::cluster::{add_cluster, empty};
 use crate::xds::http_filters::security::authorization::rules_of_connections;
 use crate::xds::message::pb::extensions::filters::network::rbac::v3::Rbac;
 use crate::xds::message::pb::extensions::filters::network::sni_dynamic_forward_proxy::v3::{
@@ -91,16 +91,9 @@ pub(in crate::xds) fn add_tcp_resources(
         if needs_own_cluster(destination) {
             note(add_cluster(&cluster_source(route, destination, context), resources), &route.name, problems);
         }
-        match route.tls.as_ref().and_then(|tls| tls.terminate.as_ref()) {
-            Some(tls) => add_terminating_secrets(tls, resources),
-            None => add_client_certificates(&destination.settings, resources),
-        }
-        let terminating = route.tls.as_ref().and_then(|tls| tls.terminate.as_ref());
-        let upstream = destination.settings.iter().filter_map(|setting| setting.tls.as_deref());
-        let servers = terminating.into_iter().flat_map(|tls| sds::servers(&tls.certificates, None)).chain(
-            upstream.flat_map(|tls| sds::servers(&tls.tls.client_certificates, tls.tls.ca_certificate.as_ref())),
-        );
-        for url in servers {
+        let Some(terminating) = route.tls.as_ref().and_then(|tls| tls.terminate.as_ref()) else { continue };
+        add_terminating_secrets(terminating, resources);
+        for url in sds::servers(&terminating.certificates, None) {
             note(sds::server_cluster(&url).map(|cluster| resources.cluster(&cluster)), &route.name, problems);
         }
     }

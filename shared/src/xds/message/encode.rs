@@ -56,6 +56,33 @@ pub fn put_field_head(buffer: &mut Vec<u8>, tag: u32, len: usize) {
     encode_varint(len as u64, buffer);
 }
 
+/// Adds a length-delimited field with what `content` adds.
+pub(super) fn put_message(buffer: &mut Vec<u8>, tag: u32, content: impl FnOnce(&mut Vec<u8>)) {
+    // Most lengths take one byte.
+    put_field_head(buffer, tag, 0);
+    let start = buffer.len();
+    content(buffer);
+    let len = buffer.len() - start;
+    if let (Ok(short @ ..0x80), Some(place)) = (u8::try_from(len), buffer.get_mut(start - 1)) {
+        *place = short;
+    } else {
+        let mut long = Vec::new();
+        encode_varint(len as u64, &mut long);
+        buffer.splice(start - 1..start, long);
+    }
+}
+
+/// Puts a length-delimited field into `message`, behind the last one that `comes_before` it.
+pub fn insert_field(message: &mut Vec<u8>, tag: u32, content: &[u8], comes_before: impl Fn(u32) -> bool) {
+    let at = fields(message).filter(|field| comes_before(field.number)).last().map_or(0, |field| field.whole.end);
+    let len = field_len(tag, content.len());
+    message.reserve_exact(len);
+    put_field(message, tag, content);
+    if let Some(behind) = message.get_mut(at..) {
+        behind.rotate_right(len);
+    }
+}
+
 /// How long a length-delimited field with `len` bytes of content is, tag and length included.
 #[must_use]
 pub fn field_len(tag: u32, len: usize) -> usize {
@@ -65,15 +92,16 @@ pub fn field_len(tag: u32, len: usize) -> usize {
 /// Puts the map entries inside one encoded message in order. Bytes that don't parse are left as they are.
 fn sort_maps(bytes: &mut [u8], shape: usize) {
     let Some((_, fields)) = SHAPES.get(shape) else { return };
-    let mut run: Vec<Range<usize>> = Vec::new();
+    // The entries of a map stand one after the other.
+    let mut run = 0..0;
     let mut run_number = 0;
     let mut position = 0;
     while position < bytes.len() {
         let Some(found) = next_field(bytes, position) else { return };
         position = found.whole.end;
         if found.number != run_number {
-            sort_run(bytes, &run);
-            run.clear();
+            sort_entries(bytes.get_mut(run).unwrap_or_default());
+            run = found.whole.start..found.whole.start;
             run_number = found.number;
         }
         let Some((_, field)) = fields.iter().find(|(number, _)| *number == found.number) else { continue };
@@ -88,11 +116,11 @@ fn sort_maps(bytes: &mut [u8], shape: usize) {
                 if let (Some(inner), Some(entry)) = (value_shape, bytes.get_mut(content)) {
                     sort_value(entry, inner);
                 }
-                run.push(found.whole);
+                run.end = found.whole.end;
             }
         }
     }
-    sort_run(bytes, &run);
+    sort_entries(bytes.get_mut(run).unwrap_or_default());
 }
 
 /// Puts the maps inside the value of one map entry in order.
@@ -109,20 +137,17 @@ fn sort_value(entry: &mut [u8], shape: usize) {
     }
 }
 
-/// Sorts the encoded entries of one map, which stand one after the other.
-fn sort_run(bytes: &mut [u8], run: &[Range<usize>]) {
-    let (Some(first), Some(last)) = (run.first(), run.last()) else { return };
-    if run.len() < 2 {
+/// Sorts the encoded entries of one map.
+pub(super) fn sort_entries(entries: &mut [u8]) {
+    let each = || fields(entries).filter_map(|entry| entries.get(entry.whole));
+    if each().is_sorted() {
         return;
     }
-    let mut entries: Vec<Vec<u8>> =
-        run.iter().filter_map(|range| bytes.get(range.clone())).map(<[u8]>::to_vec).collect();
-    entries.sort();
-    if let Some(place) = bytes.get_mut(first.start..last.end) {
-        let sorted = entries.concat();
-        if sorted.len() == place.len() {
-            place.copy_from_slice(&sorted);
-        }
+    let mut sorted: Vec<&[u8]> = each().collect();
+    sorted.sort_unstable();
+    let sorted = sorted.concat();
+    if sorted.len() == entries.len() {
+        entries.copy_from_slice(&sorted);
     }
 }
 

@@ -1,44 +1,130 @@
 //! Which Kubernetes object a piece of Envoy's configuration was made from, in Envoy's metadata.
+//!
+//! It is written straight into the encoded message. Every route, cluster and locality has it, and as `Struct`s within each other it
+//! would be a third of what they cost.
 
-use super::pb::{core, wkt};
-use super::values::{structure, text};
+use super::encode::{insert_field, put_field, put_message, sort_entries};
 use crate::ir::metadata::{PolicyMetadata, ResourceMetadata};
 
 /// The metadata namespace, and its keys, are read by people's access logs and extensions.
 pub(in crate::xds) const NAMESPACE: &str = "envoy-gateway";
 
-/// The metadata of something made from `source`.
-pub(in crate::xds) fn metadata(source: Option<&ResourceMetadata>) -> Option<core::Metadata> {
-    let ResourceMetadata { kind, name, namespace, annotations, section_name, policies } = source?;
-    let mut object = vec![("kind", text(kind)), ("name", text(name)), ("namespace", text(namespace))];
-    if !annotations.is_empty() {
-        object.push((
-            "annotations",
-            structure_value(structure(annotations.iter().map(|entry| (entry.key.as_str(), text(&entry.value))))),
-        ));
+/// The field number of `Metadata.filter_metadata`, `Struct.fields` and `ListValue.values`.
+const ITEMS: u32 = 1;
+/// Field numbers of an entry of a map.
+const KEY: u32 = 1;
+const VALUE: u32 = 2;
+/// Field numbers of `Value`.
+const STRING: u32 = 3;
+const STRUCT: u32 = 5;
+const LIST: u32 = 6;
+/// The field number of `Route.direct_response`. It is written where the first field of its `oneof` would be: before the metadata.
+const DIRECT_RESPONSE: u32 = 7;
+
+/// A message that has metadata, as the number of that field.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::xds) enum Holder {
+    Route = 4,
+    Locality = 9,
+    VirtualHost = 24,
+    Cluster = 25,
+}
+
+/// An encoded `message` with the metadata of something made from `source`.
+pub(in crate::xds) fn with_metadata(
+    mut message: Vec<u8>,
+    holder: Holder,
+    source: Option<&ResourceMetadata>,
+) -> Vec<u8> {
+    if let Some(source) = source {
+        let mut metadata = Vec::with_capacity(256);
+        entry(&mut metadata, NAMESPACE, |out| sorted(out, |out| lists(out, source)));
+        insert_field(&mut message, holder as u32, &metadata, |other| {
+            other < holder as u32 || matches!((holder, other), (Holder::Route, DIRECT_RESPONSE))
+        });
     }
-    if !section_name.is_empty() {
-        object.push(("sectionName", text(section_name)));
-    }
-    let mut fields = vec![("resources", list(vec![structure_value(structure(object))]))];
+    message
+}
+
+fn lists(out: &mut Vec<u8>, source: &ResourceMetadata) {
+    let ResourceMetadata { kind, name, namespace, annotations, section_name, policies } = source;
+    list(out, "resources", &[()], |out, ()| {
+        texts(out, [("kind", &**kind), ("name", name), ("namespace", namespace)]);
+        if !annotations.is_empty() {
+            let each = annotations.iter().map(|it| (&*it.key, &*it.value));
+            entry(out, "annotations", |out| structure(out, |out| texts(out, each)));
+        }
+        if !section_name.is_empty() {
+            texts(out, [("sectionName", &**section_name)]);
+        }
+    });
     if !policies.is_empty() {
-        fields.push(("policies", list(policies.iter().map(policy).collect())));
+        list(out, "policies", policies, |out, PolicyMetadata { kind, name, namespace }| {
+            texts(out, [("kind", &**kind), ("name", name), ("namespace", namespace)]);
+        });
     }
-    Some(core::Metadata {
-        filter_metadata: [(NAMESPACE.to_owned(), structure(fields))].into(),
-        ..core::Metadata::default()
-    })
 }
 
-fn policy(source: &PolicyMetadata) -> wkt::Value {
-    let PolicyMetadata { kind, name, namespace } = source;
-    structure_value(structure([("kind", text(kind)), ("name", text(name)), ("namespace", text(namespace))]))
+/// An entry that is a list, with a struct for each of `items`.
+fn list<T>(out: &mut Vec<u8>, key: &str, items: &[T], entries: impl Fn(&mut Vec<u8>, &T)) {
+    let values = |out: &mut Vec<u8>| {
+        for item in items {
+            put_message(out, ITEMS, |out| structure(out, |out| entries(out, item)));
+        }
+    };
+    entry(out, key, |out| put_message(out, LIST, values));
 }
 
-const fn structure_value(structure: wkt::Struct) -> wkt::Value {
-    wkt::Value { kind: Some(wkt::value::Kind::StructValue(structure)) }
+fn texts<'t>(out: &mut Vec<u8>, entries: impl IntoIterator<Item = (&'t str, &'t str)>) {
+    for (key, text) in entries {
+        entry(out, key, |out| put_field(out, STRING, text.as_bytes()));
+    }
 }
 
-const fn list(values: Vec<wkt::Value>) -> wkt::Value {
-    wkt::Value { kind: Some(wkt::value::Kind::ListValue(wkt::ListValue { values })) }
+fn entry(out: &mut Vec<u8>, key: &str, value: impl FnOnce(&mut Vec<u8>)) {
+    put_message(out, ITEMS, |out| {
+        put_field(out, KEY, key.as_bytes());
+        put_message(out, VALUE, value);
+    });
+}
+
+fn structure(out: &mut Vec<u8>, entries: impl FnOnce(&mut Vec<u8>)) {
+    put_message(out, STRUCT, |out| sorted(out, entries));
+}
+
+fn sorted(out: &mut Vec<u8>, entries: impl FnOnce(&mut Vec<u8>)) {
+    let start = out.len();
+    entries(out);
+    sort_entries(out.get_mut(start..).unwrap_or_default());
+}
+
+#[cfg(test)]
+mod tests {
+    use prost::Message as _;
+    use serde_json::json;
+
+    use super::*;
+    use crate::xds::message::encode::encode;
+    use crate::xds::message::json::to_json;
+    use crate::xds::message::pb::cluster::Cluster;
+    use crate::xds::table::{Resource, ResourceType};
+
+    #[test]
+    fn it_is_what_the_generated_types_would_write() {
+        let (long, policy) =
+            ("x".repeat(20_000), json!({"kind": "BackendTrafficPolicy", "name": "b", "namespace": "shop"}));
+        let source = json!({
+            "kind": "Service", "name": "cart", "namespace": "", "sectionName": "80",
+            "annotations": [{"key": "a", "value": long}, {"key": "b", "value": ""}], "policies": [policy, policy],
+        });
+        let cluster = Cluster { name: "cart".to_owned(), alt_stat_name: "behind".to_owned(), ..Cluster::default() };
+        let made = with_metadata(encode(&cluster), Holder::Cluster, Some(&serde_json::from_value(source).unwrap()));
+        assert_eq!(made, encode(&Cluster::decode(made.as_slice()).unwrap()));
+        let object = json!({"kind": "Service", "name": "cart", "namespace": "", "sectionName": "80", "annotations": {"a": long, "b": ""}});
+        let read = to_json(ResourceType::Cluster, &Resource::new("cart", made)).unwrap();
+        assert_eq!(
+            read["metadata"]["filterMetadata"][NAMESPACE],
+            json!({"resources": [object], "policies": [policy, policy]})
+        );
+    }
 }

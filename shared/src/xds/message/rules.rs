@@ -4,6 +4,7 @@
 //! `tests/tests/envoy_descriptors` makes the table from the `envoy-types` package. A line without a blank in front names a
 //! message; each line below it is about a field: number, name, what it holds, rules.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::sync::{LazyLock, OnceLock};
 
@@ -23,8 +24,8 @@ const ANY: &str = "google.protobuf.Any";
 struct Table {
     /// Where each message stands in `messages`.
     places: FxHashMap<&'static str, usize>,
-    /// For each message its fields, by number.
-    messages: Vec<Vec<Field>>,
+    /// For each message its lines and, once it was met, its fields by number. Most are never met.
+    messages: Vec<(&'static str, OnceLock<Box<[Field]>>)>,
 }
 
 /// What is asked of one field.
@@ -35,6 +36,8 @@ struct Field {
     /// Whether nothing is asked of it where it isn't there.
     optional: bool,
     is_list: bool,
+    /// Whether anything can be wrong with it that none of its values shows.
+    is_judged_whole: bool,
     holds: Holds,
     rules: Box<[Rule]>,
 }
@@ -101,7 +104,7 @@ pub(in crate::xds) fn fault(message: &str, encoded: &[u8]) -> Option<String> {
     if message == ANY {
         return packed(encoded);
     }
-    in_message(TABLE.messages.get(*TABLE.places.get(message)?)?, encoded)
+    in_message(TABLE.fields(*TABLE.places.get(message)?)?, encoded)
 }
 
 /// The same for a message inside an `Any`.
@@ -126,7 +129,7 @@ fn in_message(fields: &[Field], encoded: &[u8]) -> Option<String> {
             return Some(format!("{}{dot}{wrong}", field.place(encoded, value)));
         }
     }
-    fields.iter().enumerate().find_map(|(place, field)| {
+    fields.iter().enumerate().filter(|(_, field)| field.is_judged_whole).find_map(|(place, field)| {
         let wrong = field.as_a_whole(encoded, there & mark(place) != 0)?;
         Some(format!("{} {wrong}", field.name))
     })
@@ -149,13 +152,15 @@ impl Field {
 
     /// What is wrong with how many values there are, or with there being none.
     fn as_a_whole(&self, encoded: &[u8], is_there: bool) -> Option<String> {
-        let Self { number, name: _, optional, is_list, holds, rules } = self;
+        let Self { number, name: _, optional, is_list, is_judged_whole: _, holds, rules } = self;
         let all = || values(encoded).filter(|(at, _)| at == number).map(|(_, value)| value);
         let wrong = rules.iter().find_map(|rule| match rule {
             Rule::Needed if !is_there => Some("is missing".to_owned()),
             Rule::One(fields) if !values(encoded).any(|(at, _)| fields.contains(&at)) => Some("is missing".to_owned()),
             Rule::Fewest(fewest) if all().count() < *fewest => Some(format!("has fewer than {fewest}")),
-            Rule::Most(most) if is_there && all().count() > *most => Some(format!("has more than {most}")),
+            Rule::Most(most) if is_there && encoded.len() > *most && all().count() > *most => {
+                Some(format!("has more than {most}"))
+            }
             Rule::Distinct if is_there && all().collect::<BTreeSet<_>>().len() < all().count() => {
                 Some("has something twice".to_owned())
             }
@@ -178,7 +183,7 @@ impl Holds {
 
     fn fault(self, rules: &[Rule], value: Wire<'_>) -> Option<String> {
         match (self, value) {
-            (Self::Message(place), Wire::Bytes(encoded)) => in_message(TABLE.messages.get(place)?, encoded),
+            (Self::Message(place), Wire::Bytes(encoded)) => in_message(TABLE.fields(place)?, encoded),
             (Self::Any, Wire::Bytes(encoded)) => packed(encoded),
             (Self::Free, _) => None,
             (Self::Text, Wire::Bytes(text)) => of_text(rules, text),
@@ -217,14 +222,14 @@ fn of_text(rules: &[Rule], bytes: &[u8]) -> Option<String> {
     if rules.is_empty() || bytes.is_empty() && rules.iter().any(|rule| matches!(rule, Rule::OrEmpty)) {
         return None;
     }
-    let text = String::from_utf8_lossy(bytes);
-    let length = text.chars().count();
+    let text = LazyCell::new(|| String::from_utf8_lossy(bytes));
+    let length = || text.chars().count();
     let has = |bad: fn(char) -> bool| text.contains(bad);
     rules.iter().find_map(|rule| {
         let wrong = match rule {
             Rule::Shortest(_) if bytes.is_empty() => "is empty".to_owned(),
-            Rule::Shortest(shortest) if length < *shortest => format!("is shorter than {shortest}"),
-            Rule::Longest(longest) if length > *longest => format!("is longer than {longest} characters"),
+            Rule::Shortest(shortest) if *shortest > 1 && length() < *shortest => format!("is shorter than {shortest}"),
+            Rule::Longest(longest) if length() > *longest => format!("is longer than {longest} characters"),
             Rule::MostBytes(most) if bytes.len() > *most => format!("is longer than {most} bytes"),
             Rule::HeaderName { strict: true } if !is_header_name(&text) => "can't be the name of a header".to_owned(),
             Rule::HeaderName { .. } | Rule::HeaderValue { .. } if has(|c| matches!(c, '\0' | '\r' | '\n')) => {
@@ -243,8 +248,8 @@ fn of_text(rules: &[Rule], bytes: &[u8]) -> Option<String> {
                 }
                 format!("doesn't fit {pattern}")
             }
-            Rule::In(known) if !known.contains(&&*text) => format!("is none of {}", known.join(", ")),
-            Rule::NotIn(bad) if bad.contains(&&*text) => format!("can't be {text:?}"),
+            Rule::In(known) if !known.contains(&&**text) => format!("is none of {}", known.join(", ")),
+            Rule::NotIn(bad) if bad.contains(&&**text) => format!("can't be {:?}", *text),
             _ => return None,
         };
         Some(wrong)
@@ -306,20 +311,27 @@ fn values(mut rest: &[u8]) -> impl Iterator<Item = (u32, Wire<'_>)> {
 
 impl Table {
     fn read(text: &'static str) -> Self {
-        let names = text.lines().filter(|line| !line.starts_with(' '));
-        let mut table =
-            Self { places: names.enumerate().map(|(place, name)| (name, place)).collect(), ..Self::default() };
-        for line in text.lines() {
-            match (line.strip_prefix(' '), table.messages.last_mut()) {
-                (Some(line), Some(fields)) => fields.extend(field(line, &table.places)),
-                _ => table.messages.push(Vec::new()),
+        let (mut table, mut start) = (Self::default(), 0);
+        let ends = text.match_indices('\n').map(|(at, _)| at + 1).chain([text.len()]);
+        for end in ends.filter(|end| text.as_bytes().get(*end) != Some(&b' ')) {
+            if let Some((name, lines)) = text.get(start..end).and_then(|message| message.split_once('\n')) {
+                table.places.insert(name, table.messages.len());
+                table.messages.push((lines, OnceLock::new()));
             }
-        }
-        for fields in &mut table.messages {
-            fields.sort_by_key(|field| field.number);
-            fields.shrink_to_fit();
+            start = end;
         }
         table
+    }
+
+    /// The fields of the message at this place.
+    fn fields(&self, place: usize) -> Option<&[Field]> {
+        let (lines, fields) = self.messages.get(place)?;
+        Some(fields.get_or_init(|| {
+            let mut read: Box<[Field]> =
+                lines.lines().filter_map(|line| field(line.trim_start(), &self.places)).collect();
+            read.sort_by_key(|field| field.number);
+            read
+        }))
     }
 }
 
@@ -346,7 +358,9 @@ fn field(line: &'static str, places: &FxHashMap<&'static str, usize>) -> Option<
     let (rules, pattern) = rules.split_once("pattern=").map_or((rules, None), |(rules, it)| (rules, Some(it)));
     let pattern = pattern.map(|pattern| Some(Rule::Fits(pattern, OnceLock::new())));
     let rules = rules.split_ascii_whitespace().map(rule).chain(pattern).collect::<Option<_>>()?;
-    Some(Field { number, name, optional, is_list, holds, rules })
+    let field = Field { number, name, optional, is_list, is_judged_whole: true, holds, rules };
+    let counts = field.rules.iter().any(|rule| matches!(rule, Rule::Most(_) | Rule::Distinct));
+    Some(Field { is_judged_whole: counts || field.as_a_whole(&[], false).is_some(), ..field })
 }
 
 fn rule(word: &'static str) -> Option<Rule> {
@@ -416,8 +430,11 @@ mod tests {
             assert!(field(line, &TABLE.places).is_some(), "{line}");
         }
         assert!(TABLE.messages.len() > 500, "the table is there");
-        assert!(TABLE.messages.iter().all(|fields| fields.len() <= 128), "each field has a mark");
-        let patterns = TABLE.messages.iter().flatten().flat_map(|field| &field.rules);
+        assert!(
+            (0..).map_while(|place| TABLE.fields(place)).all(|fields| fields.len() <= 128),
+            "each field has a mark"
+        );
+        let patterns = (0..).map_while(|place| TABLE.fields(place)).flatten().flat_map(|field| &field.rules);
         let patterns = patterns.filter_map(|rule| if let Rule::Fits(pattern, _) = rule { Some(pattern) } else { None });
         for pattern in patterns {
             assert!(Regex::new(pattern).is_ok(), "{pattern}");

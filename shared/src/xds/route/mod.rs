@@ -15,7 +15,6 @@ pub(super) mod url_rewrite;
 pub(super) mod virtual_host;
 
 use super::http_filters::configure_route;
-use super::message::metadata::metadata;
 use super::message::pb::core::{HeaderValue, HeaderValueOption};
 use super::message::pb::route::{
     DirectResponseAction, Route, RouteAction, route, route_action, route_action::MaxStreamDuration, weighted_cluster,
@@ -37,7 +36,7 @@ use timeout::{idle_timeout, max_stream_duration, request_timeout};
 use upgrade::upgrades;
 use url_rewrite::rewrite_url;
 
-/// Envoy's route. `alt_svc` tells clients of HTTP/3, where the port serves it. One that is `closed` answers 500, since it
+/// Envoy's route, but for its metadata. `alt_svc` tells clients of HTTP/3, where the port serves it. One that is `closed` answers 500, since it
 /// lacks its protection.
 pub(super) fn envoy_route(
     source: &HttpRoute,
@@ -47,12 +46,7 @@ pub(super) fn envoy_route(
     closed: bool,
     strict: bool,
 ) -> Result<Route, Invalid> {
-    let named = Route {
-        name: source.name.to_string(),
-        r#match: Some(route_match(source)?),
-        metadata: metadata(source.metadata.as_deref()),
-        ..Route::default()
-    };
+    let named = Route { name: source.name.to_string(), r#match: Some(route_match(source)?), ..Route::default() };
     if closed {
         return Ok(Route { action: Some(refusal()), ..named });
     }

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use crate::ir::listener::http::HttpListener;
 use crate::xds::message::encode::{encode, put_field};
-use crate::xds::message::metadata::metadata;
+use crate::xds::message::metadata::{Holder, with_metadata};
 use crate::xds::message::pb::matcher::{StringMatcher, string_matcher::MatchPattern};
 use crate::xds::message::pb::route::{
     HeaderMatcher, VirtualCluster, VirtualHost, header_matcher::HeaderMatchSpecifier,
@@ -29,8 +29,8 @@ pub(in crate::xds) struct HostFrame {
 impl HostFrame {
     pub(in crate::xds) fn new(listener: &HttpListener, counts: bool, options: &Options) -> Self {
         let prefix = if options.name_scheme_v2 { String::new() } else { format!("{}/", listener.core.name) };
-        let tail = VirtualHost { metadata: metadata(listener.core.metadata.as_deref()), ..VirtualHost::default() };
-        Self { prefix, metadata: encode(&tail), counts }
+        let metadata = with_metadata(Vec::new(), Holder::VirtualHost, listener.core.metadata.as_deref());
+        Self { prefix, metadata, counts }
     }
 
     /// The fields before the routes. Names have no dots: Envoy splits statistics at them.

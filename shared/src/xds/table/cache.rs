@@ -14,6 +14,7 @@ use crate::ir::listener::ReadyListener;
 use crate::ir::listener::http::HttpListener;
 use crate::ir::listener::tcp::TcpListener;
 use crate::ir::listener::udp::UdpListener;
+use crate::ir::route::http::HttpRoute;
 use crate::ir::telemetry::access_log::AccessLog;
 use crate::ir::telemetry::metrics::Metrics;
 use crate::ir::telemetry::tracing::Tracing;
@@ -113,7 +114,11 @@ pub(in crate::xds) struct ListenerState {
     pub(in crate::xds) location_headers: Vec<&'static str>,
     /// Secrets of the listener itself.
     pub(in crate::xds) own: Made,
+    /// Its routes, side by side in memory: what is new among the next ones is found without a look at each slot.
+    pub(in crate::xds) routes: Arc<[Arc<HttpRoute>]>,
     pub(in crate::xds) slots: Vec<Slot>,
+    /// Those of all slots.
+    pub(in crate::xds) problems: Vec<Problem>,
     pub(in crate::xds) hosts: VirtualHosts,
     /// Names of other listeners, for which requests may come here by mistake.
     pub(in crate::xds) misdirected: Vec<String>,

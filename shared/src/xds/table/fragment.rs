@@ -12,21 +12,22 @@ use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::telemetry::metrics::Metrics;
 use crate::ir::traffic::health_check::ProxyHealthCheckLog;
+use crate::xds::cluster::add_cluster;
 use crate::xds::cluster::destination::needs_own_cluster;
 use crate::xds::cluster::dns::ip_family;
 use crate::xds::cluster::source::{ClusterSource, Traffic};
-use crate::xds::cluster::{add_client_certificates, add_cluster};
 use crate::xds::http_filters::extensions::{dynamic_module, ext_proc};
 use crate::xds::http_filters::security::{ext_auth, jwt, oidc};
 use crate::xds::http_filters::{concerns_chain, faults, refused_filter};
 use crate::xds::message::encode::encode;
+use crate::xds::message::metadata::{Holder, with_metadata};
 use crate::xds::message::pb::core::HeaderValueOption;
 use crate::xds::message::pb::route::Route;
 use crate::xds::message::rules;
 use crate::xds::problem::{Invalid, Problem};
 use crate::xds::route::action::SharedClusters;
 use crate::xds::route::envoy_route;
-use crate::xds::tls::{sds, secrets};
+use crate::xds::tls::secrets;
 
 /// All a fragment depends on besides its route.
 #[derive(Clone, Copy, Debug)]
@@ -57,7 +58,7 @@ pub(in crate::xds) struct Fragment {
 pub(in crate::xds) fn fragment(source: &HttpRoute, context: &RouteContext<'_>) -> Fragment {
     let mut resources = Resources::default();
     let mut faults = faults(source, context.listener);
-    faults.extend(add_services(source, &mut resources).err());
+    faults.extend(add_services(source, context.strict, &mut resources).err());
     faults.extend(resources.take_refused());
     // Filters are made for all routes of a listener: one route must not cost the others theirs.
     if faults.is_empty() && concerns_chain(source) {
@@ -69,9 +70,6 @@ pub(in crate::xds) fn fragment(source: &HttpRoute, context: &RouteContext<'_>) -
     {
         faults.push(refused);
         route = closed(source, context);
-    }
-    if let Some(destination) = source.destination.as_deref() {
-        add_client_certificates(&destination.settings, &mut resources);
     }
     let mut unmade = Vec::new();
     // A route that can't be one sends nothing anywhere: it needs no clusters.
@@ -115,7 +113,7 @@ pub(in crate::xds) fn fragment(source: &HttpRoute, context: &RouteContext<'_>) -
 fn encoded(source: &HttpRoute, context: &RouteContext<'_>, closed: bool) -> Result<Box<[u8]>, Invalid> {
     let mut route = envoy_route(source, context.listener, context.shared, context.alt_svc, closed, context.strict)?;
     route.request_headers_to_remove.extend(context.location_headers.iter().map(|name| (*name).to_owned()));
-    Ok(encode(&route).into_boxed_slice())
+    Ok(with_metadata(encode(&route), Holder::Route, source.metadata.as_deref()).into_boxed_slice())
 }
 
 /// The closed route, which says little of itself; where even that is too much there is none.
@@ -131,20 +129,20 @@ fn refused(route: &[u8]) -> Option<Invalid> {
 }
 
 /// Adds the services and secrets that filters of `source` need.
-fn add_services(source: &HttpRoute, resources: &mut Resources) -> Result<(), Invalid> {
+fn add_services(source: &HttpRoute, strict: bool, resources: &mut Resources) -> Result<(), Invalid> {
     for service in ext_proc::services(source).chain(dynamic_module::services(source)) {
-        service.add_to(resources)?;
+        service.add_to(resources, strict)?;
     }
     let Some(security) = source.security.as_deref() else { return Ok(()) };
     // Several may be at one server: then the first says how it is treated.
     if let Some(service) = security.ext_auth.as_deref().and_then(ext_auth::service) {
-        service.add_to(resources)?;
+        service.add_to(resources, strict)?;
     }
     for server in security.jwt.iter().flat_map(|tokens| jwt::services(tokens)) {
-        server.add_to(resources)?;
+        server.add_to(resources, strict)?;
     }
     if let Some(login) = security.oidc.as_deref() {
-        oidc::service(login).add_to(resources)?;
+        oidc::service(login).add_to(resources, strict)?;
         for secret in secrets::of_login(login) {
             resources.secret(secret);
         }
@@ -160,11 +158,6 @@ fn add_destination(
     resources: &mut Resources,
     add: &mut impl FnMut(Result<(), Invalid>),
 ) {
-    for tls in destination.settings.iter().filter_map(|setting| setting.tls.as_deref()) {
-        for url in sds::servers(&tls.tls.client_certificates, tls.tls.ca_certificate.as_ref()) {
-            add(sds::server_cluster(&url).map(|cluster| resources.cluster(&cluster)));
-        }
-    }
     if !needs_own_cluster(destination) {
         return;
     }

@@ -7,7 +7,7 @@ pub(super) mod cache;
 pub(super) mod fragment;
 pub(super) mod registry;
 pub(super) mod resources;
-pub(super) mod route_configuration;
+pub(crate) mod route_configuration;
 pub(super) mod slots;
 pub(super) mod virtual_hosts;
 
@@ -57,7 +57,7 @@ impl ResourceType {
     /// The name of the message.
     #[must_use]
     pub fn message(self) -> &'static str {
-        self.type_url().trim_start_matches("type.googleapis.com/")
+        self.type_url().strip_prefix("type.googleapis.com/").unwrap_or_default()
     }
 
     /// The type with this URL, if it is one we serve.

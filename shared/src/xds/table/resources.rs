@@ -7,7 +7,6 @@ use prost::{Message, Name};
 use super::{Resource, ResourceType};
 use crate::xds::message::encode::encode;
 use crate::xds::message::pb::cluster::Cluster;
-use crate::xds::message::pb::endpoint::ClusterLoadAssignment;
 use crate::xds::message::pb::tls::Secret;
 use crate::xds::message::rules;
 use crate::xds::problem::{Invalid, Problem};
@@ -27,10 +26,6 @@ impl Resources {
         self.add(ResourceType::Cluster, &cluster.name, cluster);
     }
 
-    pub(in crate::xds) fn endpoints(&mut self, assignment: &ClusterLoadAssignment) {
-        self.add(ResourceType::Endpoints, &assignment.cluster_name, assignment);
-    }
-
     pub(in crate::xds) fn secret(&mut self, secret: Secret) {
         self.add(ResourceType::Secret, &secret.name, &secret);
     }
@@ -48,6 +43,11 @@ impl Resources {
 
     /// Adds `message` unless its name is taken.
     pub(in crate::xds) fn add<M: Message + Name>(&mut self, kind: ResourceType, name: &str, message: &M) {
+        self.add_encoded(kind, name, encode(message));
+    }
+
+    /// The same for one that is encoded already.
+    pub(in crate::xds) fn add_encoded(&mut self, kind: ResourceType, name: &str, encoded: Vec<u8>) {
         if self.has(kind, name) {
             return;
         }
@@ -57,8 +57,7 @@ impl Resources {
             .iter()
             .find(|(_, resource)| *resource.name == *name)
             .map_or_else(|| Arc::from(name), |(_, resource)| Arc::clone(&resource.name));
-        let encoded = encode(message);
-        if let Some(wrong) = rules::fault(&M::full_name(), &encoded) {
+        if let Some(wrong) = rules::fault(kind.message(), &encoded) {
             let message = format!("Envoy takes no {} {name} whose {wrong}", kind.label());
             self.refused.push((Arc::clone(&name), Invalid::new("value", message)));
             // Without a listener its port would be closed; over a bad one Envoy keeps the one before.

@@ -1,11 +1,17 @@
-//! What stands around the virtual hosts of a route configuration.
+//! Encoded route configurations: what stands around their virtual hosts, and those one by one. Who wants a few of thousands
+//! decodes no others.
 
-use crate::xds::message::encode::{encode, put_field};
+use super::virtual_hosts::{ROUTES, VIRTUAL_HOSTS};
+use crate::xds::message::encode::{encode, fields, put_field};
 use crate::xds::message::pb::route::RouteConfiguration;
 use crate::xds::message::values::uint32;
 
-/// The field number of `RouteConfiguration.name`.
+/// The field number of `RouteConfiguration.name` and of `VirtualHost.name`.
 const NAME: u32 = 1;
+/// The field number of `VirtualHost.domains`.
+const DOMAINS: u32 = 2;
+/// The field number of `Route.name`.
+const ROUTE_NAME: u32 = 14;
 
 /// What Envoy allows for direct responses unless told otherwise, in bytes.
 const DEFAULT_BODY: usize = 4 * 1024;
@@ -27,4 +33,76 @@ pub(in crate::xds) fn config_tail(body: usize) -> Vec<u8> {
         ignore_port_in_host_matching: true,
         ..RouteConfiguration::default()
     })
+}
+
+/// An encoded virtual host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct EncodedHost<'b>(&'b [u8]);
+
+impl<'b> EncodedHost<'b> {
+    pub(crate) fn name(self) -> &'b str {
+        texts(self.0, NAME).next().unwrap_or_default()
+    }
+
+    pub(crate) fn domains(self) -> impl Iterator<Item = &'b str> {
+        texts(self.0, DOMAINS)
+    }
+
+    pub(crate) fn route_names(self) -> impl Iterator<Item = &'b str> {
+        contents(self.0, ROUTES).flat_map(|route| texts(route, ROUTE_NAME))
+    }
+}
+
+/// The virtual hosts of `configuration`.
+pub(crate) fn hosts(configuration: &[u8]) -> impl Iterator<Item = EncodedHost<'_>> {
+    contents(configuration, VIRTUAL_HOSTS).map(EncodedHost)
+}
+
+/// `configuration` with only those of its virtual hosts that are `wanted`.
+pub(crate) fn with_hosts<'b>(configuration: &'b [u8], mut wanted: impl FnMut(EncodedHost<'b>) -> bool) -> Vec<u8> {
+    let mut kept = Vec::new();
+    for field in fields(configuration) {
+        let host = field.content.filter(|_| field.number == VIRTUAL_HOSTS).and_then(|range| configuration.get(range));
+        if host.is_none_or(|host| wanted(EncodedHost(host))) {
+            kept.extend_from_slice(configuration.get(field.whole).unwrap_or_default());
+        }
+    }
+    kept
+}
+
+fn contents(message: &[u8], number: u32) -> impl Iterator<Item = &[u8]> {
+    fields(message).filter(move |field| field.number == number).filter_map(|field| message.get(field.content?))
+}
+
+fn texts(message: &[u8], number: u32) -> impl Iterator<Item = &str> {
+    contents(message, number).filter_map(|text| str::from_utf8(text).ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::xds::message::pb::route::{Route, VirtualHost};
+
+    fn configuration(names: &[&str]) -> Vec<u8> {
+        let host = |name: &&str| VirtualHost {
+            name: (*name).to_owned(),
+            domains: vec![format!("{name}.org"), format!("*.{name}.org")],
+            routes: vec![Route { name: format!("{name}/0"), ..Route::default() }],
+            ..VirtualHost::default()
+        };
+        encode(&RouteConfiguration {
+            name: "edge".to_owned(),
+            virtual_hosts: names.iter().map(host).collect(),
+            ignore_port_in_host_matching: true,
+            ..RouteConfiguration::default()
+        })
+    }
+
+    #[test]
+    fn hosts_are_read_and_left_out_as_they_are_encoded() {
+        let both = configuration(&["a", "b"]);
+        let words = hosts(&both).flat_map(|host| host.domains().chain(host.route_names()));
+        assert_eq!(words.collect::<Vec<_>>(), ["a.org", "*.a.org", "a/0", "b.org", "*.b.org", "b/0"]);
+        assert_eq!(with_hosts(&both, |host| host.name() == "b"), configuration(&["b"]));
+    }
 }

@@ -28,35 +28,42 @@ impl Slot {
 pub(in crate::xds) struct Update {
     /// Whether the virtual hosts may look different.
     pub(in crate::xds) hosts: bool,
-    /// The slots whose routes are new, where all routes have kept their places and hostnames.
+    /// The slots whose encoded routes differ, where all routes have kept their places and hostnames.
     pub(in crate::xds) in_place: Option<Vec<usize>>,
     /// Whether the connection manager may look different.
     pub(in crate::xds) chain: bool,
+    /// Whether there may be other problems.
+    pub(in crate::xds) problems: bool,
     /// Contributions that are no longer made.
     pub(in crate::xds) removed: Vec<Contribution>,
     /// Contributions that are new.
     pub(in crate::xds) added: Vec<Contribution>,
 }
 
-/// Brings `slots` up to date with `routes`.
-pub(in crate::xds) fn update(slots: &mut Vec<Slot>, routes: &[Arc<HttpRoute>], context: &RouteContext<'_>) -> Update {
-    match replaced(slots, routes) {
+/// Brings `slots`, which are those of `before` or none, up to date with `routes`.
+pub(in crate::xds) fn update(
+    slots: &mut Vec<Slot>,
+    before: &[Arc<HttpRoute>],
+    routes: &[Arc<HttpRoute>],
+    context: &RouteContext<'_>,
+) -> Update {
+    match replaced(before, routes).filter(|_| slots.len() == routes.len()) {
         Some(indexes) => replace(slots, routes, indexes, context),
         None => rearrange(slots, routes, context),
     }
 }
 
 /// The indexes of routes that are new objects, when all routes are where they were under their old names.
-fn replaced(slots: &[Slot], routes: &[Arc<HttpRoute>]) -> Option<Vec<usize>> {
-    if slots.len() != routes.len() {
+fn replaced(before: &[Arc<HttpRoute>], routes: &[Arc<HttpRoute>]) -> Option<Vec<usize>> {
+    if before.len() != routes.len() {
         return None;
     }
     let mut indexes = Vec::new();
-    for (index, (slot, route)) in slots.iter().zip(routes).enumerate() {
-        if Arc::ptr_eq(&slot.source, route) {
+    for (index, (old, route)) in before.iter().zip(routes).enumerate() {
+        if Arc::ptr_eq(old, route) {
             continue;
         }
-        if slot.source.name != route.name {
+        if old.name != route.name {
             return None;
         }
         indexes.push(index);
@@ -66,17 +73,24 @@ fn replaced(slots: &[Slot], routes: &[Arc<HttpRoute>]) -> Option<Vec<usize>> {
 
 fn replace(slots: &mut [Slot], routes: &[Arc<HttpRoute>], indexes: Vec<usize>, context: &RouteContext<'_>) -> Update {
     let mut update = Update::default();
-    let mut same_hostnames = true;
-    for index in &indexes {
-        let (Some(slot), Some(route)) = (slots.get_mut(*index), routes.get(*index)) else { continue };
+    let (mut same_hostnames, mut differing) = (true, Vec::new());
+    for index in indexes {
+        let (Some(slot), Some(route)) = (slots.get_mut(index), routes.get(index)) else { continue };
         let mut new = Slot::new(route, context);
         same_hostnames &= slot.source.hostname == route.hostname;
-        update.hosts |= slot.fragment.route != new.fragment.route || !same_hostnames;
+        if slot.fragment.route == new.fragment.route && slot.source.direct_response == route.direct_response {
+            // As when only endpoints change: it stays a part of its virtual host.
+            new.fragment.route = slot.fragment.route.take();
+        } else {
+            differing.push(index);
+        }
         update.chain |= slot.fragment.concerns_chain || new.fragment.concerns_chain;
+        update.problems |= !slot.fragment.problems.is_empty() || !new.fragment.problems.is_empty();
         exchange(&slot.fragment.contributions, &mut new.fragment.contributions, &mut update);
         *slot = new;
     }
-    update.in_place = same_hostnames.then_some(indexes);
+    update.hosts = !differing.is_empty() || !same_hostnames;
+    update.in_place = same_hostnames.then_some(differing);
     update
 }
 
@@ -94,7 +108,7 @@ fn exchange(old: &[Contribution], new: &mut [Contribution], update: &mut Update)
 }
 
 fn rearrange(slots: &mut Vec<Slot>, routes: &[Arc<HttpRoute>], context: &RouteContext<'_>) -> Update {
-    let mut update = Update { hosts: true, ..Update::default() };
+    let mut update = Update { hosts: true, problems: true, ..Update::default() };
     let mut gone: Vec<Slot> = Vec::new();
     let mut kept: FxHashMap<*const HttpRoute, Slot> = FxHashMap::default();
     for slot in std::mem::take(slots) {
