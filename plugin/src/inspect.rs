@@ -57,6 +57,9 @@ impl Live<'_> {
     /// # Errors
     /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
     pub fn bootstraps(&self, request: BootstrapRequest) -> Result<(BTreeMap<String, Value>, Vec<Silent>), Failure> {
+        if let Some(recorded) = self.recorded() {
+            return Ok((recorded.bootstraps(&request)?, Vec::new()));
+        }
         let answer = self.inspect(|mut client| async move { client.bootstrap(request).await })?;
         let BootstrapResponse { bootstraps, unknown } = answer.into_inner();
         let read = bootstraps.into_iter().map(|(proxy, bootstrap)| Ok((proxy, document(&bootstrap)?)));
@@ -94,6 +97,9 @@ impl Live<'_> {
     /// # Errors
     /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
     pub fn log_levels(&self, request: LogLevelsRequest) -> Result<LogLevelList, Failure> {
+        if let Some(recorded) = self.recorded().filter(|_| request.levels.is_empty() && !request.reset) {
+            return recorded.log_levels(&request);
+        }
         let answer = self.inspect(|mut client| async move { client.log_levels(request).await })?;
         document(&answer.into_inner().list)
     }

@@ -72,7 +72,7 @@ pub fn translated(document: &mut Value) {
             }
         }
         Value::Array(items) => items.iter_mut().for_each(translated),
-        Value::String(text) => *text = self::text(text),
+        Value::String(text) => cover_text(text),
         _ => {}
     }
 }
@@ -92,7 +92,9 @@ pub fn cover(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             // Manifests call it the name, Envoy's messages the key.
-            let is_secret = ["name", "key"].iter().filter_map(|field| fields.get(*field)?.as_str()).any(is_secret);
+            let has_value = fields.keys().any(|field| VALUES.contains(&field.as_str()));
+            let is_secret =
+                has_value && ["name", "key"].iter().filter_map(|field| fields.get(*field)?.as_str()).any(is_secret);
             for (name, value) in fields.iter_mut() {
                 let is_covered = is_secret && VALUES.contains(&name.as_str()) || TELLING.contains(&name.as_str());
                 match value {
@@ -102,14 +104,14 @@ pub fn cover(value: &mut Value) {
             }
         }
         Value::Array(items) => items.iter_mut().for_each(cover),
-        Value::String(text) => *text = self::text(text),
+        Value::String(text) => cover_text(text),
         _ => {}
     }
 }
 
 fn is_secret(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    SECRET.iter().any(|word| name.replace('_', "-").contains(word))
+    let name = name.to_ascii_lowercase().replace('_', "-");
+    SECRET.iter().any(|word| name.contains(word))
 }
 
 /// `text` without passwords in URLs, bearer tokens, private keys in PEM form, and private parts of JSON web keys.
@@ -139,6 +141,46 @@ pub fn text(text: &str) -> String {
         }
     }
     covered
+}
+
+/// The same for what a proxy logs, and without queries of URLs. What it logs at the levels `debug` and `trace`, and what it dumps
+/// when it crashes, is left out: whole requests stand there.
+#[must_use]
+pub fn proxy_log(log: &str) -> String {
+    let (mut covered, mut is_verbose) = (String::new(), false);
+    for line in log.lines() {
+        if line.starts_with('[') {
+            is_verbose = line.contains("][debug][") || line.contains("][trace][");
+        }
+        if let Ok(mut request @ Value::Object(_)) = serde_json::from_str(line) {
+            cover_request(&mut request);
+            covered.extend([&request.to_string(), "\n"]);
+        } else if !is_verbose && !line.starts_with([' ', '\t', '\'']) {
+            covered.extend([&behind(line, "?", |query| query.find(' ')), "\n"]);
+        }
+    }
+    text(&covered)
+}
+
+/// Covers queries, and fields with telling names, in a line of an access log.
+fn cover_request(value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            for (name, value) in fields {
+                if is_secret(name) { blank(value, REDACTED) } else { cover_request(value) }
+            }
+        }
+        Value::Array(items) => items.iter_mut().for_each(cover_request),
+        Value::String(text) => *text = behind(text, "?", |_| None),
+        _ => {}
+    }
+}
+
+/// [`text`] in place. Most values are names and numbers, and all that is taken out has a blank, a quotation mark or an `@`.
+fn cover_text(value: &mut String) {
+    if value.bytes().any(|byte| matches!(byte, b' ' | b'"' | b'@')) {
+        *value = text(value);
+    }
 }
 
 fn of_line(line: &str) -> String {
@@ -230,5 +272,22 @@ mod tests {
         assert!(!written.to_string().contains("HUSH"), "{written}");
         assert_eq!(written[2], "redis: {password: \"redacted\", port: 1}\n");
         assert_eq!(written[3], r#"["PathPrefix /, header x-user ann, header x-api-key redacted", "next"]"#);
+    }
+
+    #[test]
+    fn a_proxy_s_log_tells_no_query_and_no_header() {
+        let log = r#"'cookie', 'hush'
+[12:00][7][trace][http] completed header: key=cookie value=hush
+value: "hush"
+{"path":"/s?f={\"a\":1}&t=hush","x-api-key":"hush","status":302}
+[12:01] "GET /s?q="a"&t=hush HTTP/1.1" 200
+[12:02][7][critical][backtrace] Caught Segmentation fault
+    'x-key', 'hush'
+"#;
+        let covered = r#"{"path":"/s?redacted","x-api-key":"redacted","status":302}
+[12:01] "GET /s?redacted HTTP/1.1" 200
+[12:02][7][critical][backtrace] Caught Segmentation fault
+"#;
+        assert_eq!(proxy_log(log), covered);
     }
 }

@@ -27,6 +27,10 @@ pub struct Bundle {
     #[arg(short, long, value_name = "FILE")]
     pub output: Option<PathBuf>,
 
+    /// Add the proxies' logs and bootstraps. Logs tell clients' addresses and paths; queries are taken out
+    #[arg(long)]
+    pub with_proxies: bool,
+
     /// Manifests in the place of the cluster's objects.
     #[command(flatten)]
     pub files: Files,

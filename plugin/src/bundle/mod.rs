@@ -25,3 +25,9 @@ pub const HELD: &str = "answers/config.json";
 pub const TRAFFIC: &str = "answers/stats.json";
 /// What hung on what.
 pub const GRAPH: &str = "answers/graph.json";
+/// How much proxies logged.
+pub const LEVELS: &str = "answers/log-level.json";
+/// What each proxy was started with, where that was asked for.
+pub const BOOTSTRAPS: &str = "proxies/bootstraps.json";
+/// What stands before the name of a proxy in that of its log, where that was asked for.
+pub const LOGS: &str = "proxies/logs/";

@@ -1,7 +1,7 @@
 //! Answers from an archive: what the agent said when it was made or, where it said nothing, what its objects say.
 
 use std::cell::OnceCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -9,9 +9,9 @@ use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::explain::extension_kind::{EXTENSION, meant};
-use gateway_shared::explain::facts::Facts;
 use gateway_shared::explain::facts::nameable::Nameable;
 use gateway_shared::explain::facts::sources::Sources;
+use gateway_shared::explain::facts::{Facts, concern};
 use gateway_shared::explain::filter::{Filter, LabelTerm};
 use gateway_shared::explain::graph::{Graph, Node, Readable, Selection, graph};
 use gateway_shared::explain::proxies::{Gateways, ProxyList};
@@ -20,6 +20,7 @@ use gateway_shared::explain::recording::Recording;
 use gateway_shared::explain::report::Report;
 use gateway_shared::explain::status::{self, StatusList};
 use gateway_shared::explain::{explain, resolve};
+use gateway_shared::inspect::levels::LogLevelList;
 use gateway_shared::inspect::representation::representation;
 use gateway_shared::inspect::resources::ResourceList;
 use gateway_shared::inspect::traffic::Traffic;
@@ -27,7 +28,8 @@ use gateway_shared::pipeline::{self, Outcome};
 use gateway_shared::preview::preview;
 use gateway_shared::preview::report::Preview;
 use gateway_shared::proto::v1::{
-    GraphRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest, StatusRequest, Target, VersionResponse,
+    BootstrapRequest, GraphRequest, LogLevelsRequest, LogLines, LogsRequest, ProxiesRequest, RepresentationRequest,
+    ResourcesRequest, StatusRequest, Target, VersionResponse,
 };
 use gateway_shared::redaction;
 use gateway_shared::resources::{Resources, decode};
@@ -38,9 +40,14 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::archive::{self, Texts};
-use super::{ABOUT, CONFIGURATION, GRAPH, HELD, OBJECTS, PROXIES, REPORTS, SERVED, STATUS, TRAFFIC, VERSION};
+use super::{
+    ABOUT, BOOTSTRAPS, CONFIGURATION, GRAPH, HELD, LEVELS, LOGS, OBJECTS, PROXIES, REPORTS, SERVED, STATUS, TRAFFIC,
+    VERSION,
+};
 use crate::exit::{Exit, Failure};
 use crate::offline::{self, Configuration};
+
+const WITH_PROXIES: &str = "`bundle --with-proxies` makes one that has";
 
 /// An archive that can be asked.
 pub struct Recorded {
@@ -263,6 +270,67 @@ impl Recorded {
                 && (types.is_empty() || types.contains(&item.resource_type))
         });
         Ok(list)
+    }
+
+    /// The names of the proxies that a question is about.
+    fn proxy_names(&self, gateway: &str, selector: &str, proxy: &str) -> Result<BTreeSet<String>, Failure> {
+        let all = self.proxies(&ProxiesRequest { gateway: gateway.to_owned(), selector: selector.to_owned() })?.items;
+        let names: BTreeSet<String> =
+            all.into_iter().map(|it| it.name).filter(|name| proxy.is_empty() || name == proxy).collect();
+        if names.is_empty() { Err(self.missing("such a proxy")) } else { Ok(names) }
+    }
+
+    /// What proxies were started with.
+    ///
+    /// # Errors
+    /// When it was made without that, or is damaged.
+    pub fn bootstraps(&self, request: &BootstrapRequest) -> Result<BTreeMap<String, Value>, Failure> {
+        let all: BTreeMap<String, Value> =
+            self.document(BOOTSTRAPS)?.ok_or_else(|| self.missing("bootstraps").hint(WITH_PROXIES))?;
+        let meant = self.proxy_names(&request.gateway, &request.selector, &request.proxy)?;
+        Ok(all.into_iter().filter(|(proxy, _)| meant.contains(proxy)).collect())
+    }
+
+    /// How much proxies logged.
+    ///
+    /// # Errors
+    /// When nobody told, or the archive is damaged.
+    pub fn log_levels(&self, request: &LogLevelsRequest) -> Result<LogLevelList, Failure> {
+        let mut list: LogLevelList = self.document(LEVELS)?.ok_or_else(|| self.missing("levels of logs"))?;
+        let meant = self.proxy_names(&request.gateway, "", &request.proxy)?;
+        list.items.retain(|it| meant.contains(&it.proxy));
+        list.unknown.retain(|it| meant.contains(&it.proxy));
+        Ok(list)
+    }
+
+    /// The last lines of the proxies of an object, or of all. One that wasn't connected may be anybody's.
+    ///
+    /// # Errors
+    /// When it was made without them, or is damaged.
+    pub fn logs(&self, request: &LogsRequest) -> Result<Vec<LogLines>, Failure> {
+        let others =
+            request.target.as_ref().map(|target| self.proxies_of_others(target)).transpose()?.unwrap_or_default();
+        let tail = usize::try_from(request.tail).unwrap_or(usize::MAX);
+        let last_lines = |(file, log): (&String, &String)| {
+            let proxy = file.strip_prefix(LOGS).filter(|proxy| !others.contains(*proxy))?.to_owned();
+            let older = log.lines().count().saturating_sub(tail);
+            Some(LogLines { proxy, lines: log.lines().skip(older).map(str::to_owned).collect() })
+        };
+        let logs: Vec<LogLines> = self.texts.iter().filter_map(last_lines).collect();
+        if logs.is_empty() { Err(self.missing("logs of proxies").hint(WITH_PROXIES)) } else { Ok(logs) }
+    }
+
+    /// The proxies that are known to have nothing to do with `target`.
+    fn proxies_of_others(&self, target: &Target) -> Result<BTreeSet<String>, Failure> {
+        let (outcome, sources) = (self.with_objects()?, Sources::default());
+        let (kind, key) = (meant(&target.kind, None).0, ObjectKey::new(&target.namespace, target.name()));
+        outcome.resources.get(kind.kind(), &key).ok_or_else(|| self.missing(&format!("a {} {key}", kind.kind())))?;
+        let fleets = concern::of_objects(&Facts::new(outcome, &sources, None), [(kind, key)]);
+        let is_meant = |name: &String| {
+            outcome.translation.gateway(&key_of(name)).is_some_and(|it| fleets.contains_key(&it.ir_key))
+        };
+        let all = self.proxies(&ProxiesRequest::default())?.items.into_iter();
+        Ok(all.filter(|proxy| !proxy.gateways.iter().any(is_meant)).map(|proxy| proxy.name).collect())
     }
 
     /// What passed in the seconds before it was made.

@@ -16,7 +16,10 @@ use gateway_shared::explain::status::StatusList;
 use gateway_shared::inspect::resources::ResourceList;
 use gateway_shared::inspect::traffic::{Sample, Traffic};
 use gateway_shared::install::{CONFIG_KEY, CONFIG_MAP, SECRETS};
-use gateway_shared::proto::v1::{GraphRequest, ProxiesRequest, ResourcesRequest, StatusRequest, VersionResponse};
+use gateway_shared::proto::v1::{
+    BootstrapRequest, GraphRequest, LogLevelsRequest, LogLines, LogsRequest, ProxiesRequest, ResourcesRequest,
+    StatusRequest, VersionResponse,
+};
 use gateway_shared::redaction::{self, REDACTED};
 use gateway_shared::resources::references::named_in;
 use k8s_openapi::api::core::v1::{Event, Pod};
@@ -24,9 +27,14 @@ use kube::api::{Api, LogParams};
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::inspect::logs::{self, Logged};
 use crate::args::bundle::Bundle;
+use crate::args::connection::Connection;
 use crate::bundle::archive::{self, Texts};
-use crate::bundle::{ABOUT, CONFIGURATION, GRAPH, HELD, OBJECTS, PROXIES, REPORTS, SERVED, STATUS, TRAFFIC, VERSION};
+use crate::bundle::{
+    ABOUT, BOOTSTRAPS, CONFIGURATION, GRAPH, HELD, LEVELS, LOGS, OBJECTS, PROXIES, REPORTS, SERVED, STATUS, TRAFFIC,
+    VERSION,
+};
 use crate::client::{Live, Way};
 use crate::cluster::{self, Cluster};
 use crate::exit::{Exit, Failure, Outcome};
@@ -52,7 +60,7 @@ const LOG_LINES: i64 = 5_000;
 /// # Errors
 /// When nothing could be read at all, or the file can't be written.
 pub fn run(asked: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Bundle { output, files, agent } = asked;
+    let Bundle { output, with_proxies, files, agent } = asked;
     if agent.from.is_some() {
         return Err(Failure::new(Exit::Usage, "--from names an archive, and `bundle` makes one"));
     }
@@ -65,6 +73,10 @@ pub fn run(asked: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     let mut made = Made::default();
     printer.note("asking the agent");
     of_agent(&live, &mut made);
+    if *with_proxies {
+        printer.note("reading the proxies' logs and bootstraps");
+        of_proxies(&live, &agent.connection, &mut made);
+    }
     if !files.filename.is_empty() {
         let Read { files: _, objects, configuration } = offline::read(files, reader, printer)?;
         let objects =
@@ -180,8 +192,36 @@ fn of_agent(live: &Live<'_>, made: &mut Made) {
         let list = live.resources(ResourcesRequest { held, ..ResourcesRequest::default() }).map(without_values);
         made.document(file, list.as_ref().map_err(again));
     }
+    let levels = live.log_levels(LogLevelsRequest::default());
+    made.document(LEVELS, levels.as_ref().map_err(again));
     let traffic = counted(live);
     made.document(TRAFFIC, traffic.as_ref().map_err(again));
+}
+
+/// What proxies were started with, and what they logged.
+fn of_proxies(live: &Live<'_>, connection: &Connection, made: &mut Made) {
+    let bootstraps = live.bootstraps(BootstrapRequest::default()).map(|(mut told, silent)| {
+        silent.into_iter().for_each(|it| made.misses(format!("the bootstrap of {}", it.proxy), it.why));
+        told.values_mut().for_each(redaction::cover);
+        told
+    });
+    made.document(BOOTSTRAPS, bootstraps.as_ref().map_err(again));
+    let mut logs: Texts = Texts::new();
+    let request = LogsRequest { target: None, tail: LOG_LINES.unsigned_abs(), follow: false };
+    let read = logs::read(live, connection, request, None, |logged| {
+        match logged {
+            Logged::Lines(LogLines { proxy, lines }) => {
+                logs.entry(proxy).or_default().extend(lines.into_iter().map(|line| line + "\n"))
+            }
+            Logged::Unread(why) => made.misses("a proxy's log", why),
+            Logged::Sources(_) => {}
+        }
+        Ok(())
+    });
+    if let Err(failure) = read {
+        made.misses("the proxies' logs", failure.to_string());
+    }
+    made.texts.extend(logs.iter().map(|(proxy, log)| (format!("{LOGS}{proxy}"), redaction::proxy_log(log))));
 }
 
 /// The list without what stands in fields that differ: some hold credentials.

@@ -146,3 +146,26 @@ fn lines(versions: &Versions, style: &Style) -> String {
     }
     lines
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::render::snapshots::{check_wide, documents};
+
+    #[test]
+    fn versions_and_the_verdict_on_them() {
+        let found =
+            Found { agent: Some("0.3.0".to_owned()), kubernetes: Some("1.35.0".to_owned()), ..Found::default() };
+        let problems = problems("0.1.0", &found);
+        let versions = Versions {
+            client: "0.1.0",
+            gateway_api: "1.6.1",
+            envoy_gateway: "1.9.0",
+            envoy: "1.39.0",
+            found,
+            problems,
+        };
+        check_wide("version", |style| lines(&versions, style));
+        documents("version", &versions);
+    }
+}

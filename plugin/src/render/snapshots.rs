@@ -12,7 +12,7 @@ const TERMINAL: Style = Style { color: false, unicode: true, width: 80, table_wi
 ///
 /// # Panics
 /// When it differs, or a line is wider than that.
-pub(super) fn check(name: &str, draw: impl Fn(&Style) -> String) {
+pub(crate) fn check(name: &str, draw: impl Fn(&Style) -> String) {
     let plain = draw(&TERMINAL);
     assert!(plain.lines().all(|line| width(line) <= 80), "{name} is too wide:\n{plain}");
     check_wide(name, draw);

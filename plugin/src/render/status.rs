@@ -43,7 +43,8 @@ pub fn news<'l>(shown: &[Row], list: &'l StatusList) -> Vec<&'l Row> {
 
 /// The head and `some` rows, in columns that fit all of `list` whatever state they come to be in.
 fn lines(some: &[&Row], list: &StatusList, style: &Style, wide: bool) -> Vec<String> {
-    let all = some.iter().copied().chain(&list.items).map(|row| cells(row, style, wide));
+    let others = list.items.iter().filter(|_| some.len() < list.items.len());
+    let all = some.iter().copied().chain(others).map(|row| cells(row, style, wide));
     let table = rows(header("STATE       ", wide), all, style, wide);
     table.split_inclusive('\n').take(1 + some.len()).map(str::to_owned).collect()
 }

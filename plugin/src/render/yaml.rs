@@ -1,6 +1,8 @@
 //! YAML that every reader understands: kubectl reads by the older rules, in which `Off` and `yes` are truth values.
 
-use serde::Serialize;
+use std::borrow::Cow;
+
+use serde::{Serialize, Serializer};
 use serde_json::Value;
 
 /// Words that are truth values by the older rules, however their letters are written. A writer by the newer ones doesn't
@@ -15,22 +17,36 @@ const MARK: char = '\u{E000}';
 /// # Errors
 /// When it can't be written as one.
 pub fn yaml(value: &impl Serialize) -> Result<String, String> {
-    let value = serde_json::to_value(value).map_err(|error| error.to_string())?;
-    let text = serde_yaml::to_string(&marked(value)).map_err(|error| error.to_string())?;
+    from_json(&serde_json::to_value(value).map_err(|error| error.to_string())?)
+}
+
+/// The same without a copy, of what is JSON already.
+///
+/// # Errors
+/// When it can't be written as one.
+pub fn from_json(value: &Value) -> Result<String, String> {
+    let text = serde_yaml::to_string(&Marked(value)).map_err(|error| error.to_string())?;
     Ok(text.replace(MARK, "'"))
 }
 
-fn marked(value: Value) -> Value {
-    match value {
-        Value::String(text) => Value::String(mark(text)),
-        Value::Array(items) => items.into_iter().map(marked).collect(),
-        Value::Object(fields) => fields.into_iter().map(|(name, value)| (mark(name), marked(value))).collect(),
-        other => other,
+struct Marked<'v>(&'v Value);
+
+impl Serialize for Marked<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.0 {
+            Value::String(text) => serializer.serialize_str(&mark(text)),
+            Value::Array(items) => serializer.collect_seq(items.iter().map(Marked)),
+            Value::Object(fields) => {
+                serializer.collect_map(fields.iter().map(|(name, value)| (mark(name), Marked(value))))
+            }
+            other => other.serialize(serializer),
+        }
     }
 }
 
-fn mark(text: String) -> String {
-    if TRUTH_VALUES.iter().any(|word| text.eq_ignore_ascii_case(word)) { format!("{MARK}{text}{MARK}") } else { text }
+fn mark(text: &str) -> Cow<'_, str> {
+    let is_truth = text.len() <= 3 && TRUTH_VALUES.iter().any(|word| text.eq_ignore_ascii_case(word));
+    if is_truth { format!("{MARK}{text}{MARK}").into() } else { text.into() }
 }
 
 #[cfg(test)]

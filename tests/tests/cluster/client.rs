@@ -66,7 +66,7 @@ pub(crate) async fn every_command(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     }
     let folder = tempfile::tempdir().context("a temporary folder")?;
     let bundle = folder.path().join("b.tar.gz").display().to_string();
-    cluster.kubectl.run(&["gateway", "bundle", "-o", &bundle]).await?;
+    cluster.kubectl.run(&["gateway", "bundle", "--with-proxies", "-o", &bundle]).await?;
     for (command, told) in [
         ("status -A", "team-c"),
         ("explain httproute/home -n team-b", "delivery"),
@@ -74,6 +74,8 @@ pub(crate) async fn every_command(cluster: Arc<Cluster>) -> anyhow::Result<()> {
         ("stats -n team-b", "Gateway team-b/edge"),
         ("ir edge -n team-b", "team-b.example.com"),
         ("graph -n team-b", "Service team-b/echo"),
+        ("logs gateway/edge -n team-b", "httproute/team-b/home"),
+        ("config bootstrap edge -n team-b", "ads_config"),
     ] {
         let words = ["gateway"].into_iter().chain(command.split(' ')).chain(["--from", &bundle]).collect::<Vec<_>>();
         let said = cluster.kubectl.say(&words).await?;

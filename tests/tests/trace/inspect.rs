@@ -120,6 +120,23 @@ async fn proxies_tell_what_they_have_count_and_log() {
     assert!(exit == Exit::Fine && text.contains("\"response_code\":200"), "{text}");
     assert!(!text.contains("httproute/n/dead"), "{text}");
 
+    get("good.test/?key=hush").of(port).await.expect("Envoy answers");
+    let archive = host.state().join("b.tar.gz").display().to_string();
+    assert_eq!(
+        told(host.api(), &format!("bundle --with-proxies -o {archive} -f {}", host.objects().display())).await.0,
+        Exit::Fine
+    );
+    for (words, want) in [
+        ("logs httproute/good -n n --since 5m", "/?redacted"),
+        ("config bootstrap edge -n n", "ads_config"),
+        ("log-level edge -n n", &proxy),
+    ] {
+        let (exit, text) = told(host.api(), &format!("{words} --from {archive}")).await;
+        assert!(exit == Exit::Fine && text.contains(want) && !text.contains("hush"), "{words}: {text}");
+    }
+    assert_eq!(told(host.api(), &format!("logs httproute/god -n n --from {archive}")).await.0, Exit::Undetermined);
+    assert_eq!(told(host.api(), &format!("log-level edge -n n debug --from {archive}")).await.0, Exit::Usage);
+
     let (exit, text) = told(host.api(), "log-level edge -n n http=debug --for 2s").await;
     assert!(exit == Exit::Fine && text.contains("http=debug") && text.contains("in "), "{text}");
     let (exit, text) = told(host.api(), "log-level edge -n n htp=debug").await;

@@ -15,6 +15,8 @@ use crate::input::Reader;
 use crate::offline;
 use crate::render::inspect::resources::fields;
 use crate::render::printer::Printer;
+use crate::render::style::Style;
+use crate::render::yaml;
 
 /// Prints the representation of one Gateway's fleet, or of all.
 ///
@@ -36,12 +38,33 @@ pub fn run(asked: &Ir, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Ou
         redaction::cover(&mut document);
         redaction::translated(&mut document);
     }
-    let (style, fleets) = (printer.style, document.get("xdsIR").and_then(Value::as_object).into_iter().flatten());
-    let text: String = match output.document() {
-        Some(format) => return printer.document(format, &document).map(|()| exit),
-        None if *output == Format::Name => fleets.map(|(key, _)| format!("{key}\n")).collect(),
-        None => fleets.map(|(key, ir)| fields(key, ir, &style, *output == Format::Wide)).collect(),
-    };
-    printer.data(&text)?;
+    printer.data(&text(&document, *output, &printer.style)?)?;
     Ok(exit)
+}
+
+fn text(document: &Value, output: Format, style: &Style) -> Result<String, Failure> {
+    let fleets = document.get("xdsIR").and_then(Value::as_object).into_iter().flatten();
+    Ok(match output {
+        Format::Json => format!("{document:#}\n"),
+        Format::Yaml => yaml::from_json(document)
+            .map_err(|error| Failure::new(Exit::Undetermined, format!("it can't be written as YAML: {error}")))?,
+        Format::Name => fleets.map(|(key, _)| format!("{key}\n")).collect(),
+        Format::Table | Format::Wide => {
+            fleets.map(|(key, ir)| fields(key, ir, style, output == Format::Wide)).collect()
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::render::snapshots::check_wide;
+
+    #[test]
+    fn every_format_of_a_fleet() {
+        let route = serde_json::json!({"name": "httproute/shop/checkout/rule/0/match/0/checkout_shop_example_com"});
+        let document = serde_json::json!({"xdsIR": {"infra/edge": {"http": [{"port": 10080, "routes": [route]}]}}});
+        let formats = [Format::Table, Format::Wide, Format::Name, Format::Json, Format::Yaml];
+        check_wide("ir", |style| formats.map(|format| text(&document, format, style).unwrap()).join("\n"));
+    }
 }

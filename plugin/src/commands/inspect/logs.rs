@@ -15,7 +15,7 @@ use kube::api::{ListParams, LogParams};
 use super::target;
 use crate::args::connection::Connection;
 use crate::args::inspect::logs::Logs;
-use crate::client::Live;
+use crate::client::{Live, Way};
 use crate::cluster::{self, Cluster, refused};
 use crate::exit::{Exit, Failure, Outcome};
 use crate::offline::now;
@@ -33,8 +33,15 @@ struct Wanted {
     route: Option<String>,
     /// The time from which on, in milliseconds since 1970.
     since: Option<i64>,
-    tail: u32,
-    follow: bool,
+}
+
+/// What reading logs brings.
+pub(in crate::commands) enum Logged {
+    /// Of how many proxies lines will come.
+    Sources(usize),
+    Lines(LogLines),
+    /// Why one of several logs can't be read, or not to its end.
+    Unread(String),
 }
 
 /// Prints what proxies log.
@@ -47,28 +54,24 @@ pub fn run(asked: &Logs, printer: &mut Printer<'_>) -> Outcome {
     let target = target(object, namespace.namespace.as_deref().unwrap_or_else(|| live.namespace()))?;
     let route = target.as_ref().filter(|target| target.kind.ends_with("Route")).map(in_lines);
     let [all, searched] = LINES;
+    let tail = tail.unwrap_or(if route.is_some() || since.is_some() { searched } else { all });
+    let now = live.recorded().map(|archive| archive.about.at).or_else(now);
+    // An API server leaves out by itself what is older.
+    let ours = since.filter(|_| !matches!(live.way(), Way::Cluster { .. }));
     let wanted = Wanted {
-        tail: tail.unwrap_or(if route.is_some() || since.is_some() { searched } else { all }),
         route,
-        since: since.and_then(|since| Some(now()?.unix_milliseconds() - i64::try_from(since.as_millis()).ok()?)),
-        follow: *follow,
+        since: ours.and_then(|since| Some(now?.unix_milliseconds() - i64::try_from(since.as_millis()).ok()?)),
     };
-    let mut pods = Vec::new();
     let mut shown = Shown::default();
-    let request = LogsRequest { target, tail: u64::from(wanted.tail), follow: *follow };
-    live.logs(request, |answer| {
-        match answer {
-            What::Pods(of_fleet) => pods.push(of_fleet),
-            What::Lines(LogLines { proxy, lines }) => {
-                // On one host there is seldom more than one, which needs no name.
-                shown.print(&proxy, &lines, &wanted, printer)?;
-            }
+    let request = LogsRequest { target, tail: u64::from(tail), follow: *follow };
+    read(&live, &agent.connection, request, *since, |logged| {
+        match logged {
+            Logged::Sources(count) => shown.named = count > 1,
+            Logged::Lines(LogLines { proxy, lines }) => shown.print(&proxy, &lines, &wanted, printer)?,
+            Logged::Unread(why) => printer.warning(&why),
         }
-        Ok(ControlFlow::Continue(()))
+        Ok(())
     })?;
-    if !pods.is_empty() {
-        in_cluster(&agent.connection, &pods, &wanted, *since, &mut shown, printer)?;
-    }
     if shown.lines == 0 {
         printer.note(if wanted.route.is_some() {
             "none of the last lines (--tail) names the Route: it got no request lately, or the access log is without %ROUTE_NAME%"
@@ -131,24 +134,47 @@ fn time_of(line: &str) -> Option<i64> {
     of_request().or_else(of_envoy).map(|time| time.unix_milliseconds())
 }
 
+/// Hands what proxies logged to `each`: out of an archive, from an agent on their host, or from the API server.
+pub(in crate::commands) fn read(
+    live: &Live<'_>,
+    connection: &Connection,
+    request: LogsRequest,
+    since: Option<Duration>,
+    mut each: impl FnMut(Logged) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    if let Some(recorded) = live.recorded().filter(|_| !request.follow) {
+        let logs = recorded.logs(&request)?;
+        each(Logged::Sources(logs.len()))?;
+        return logs.into_iter().map(Logged::Lines).try_for_each(each);
+    }
+    let params = LogParams {
+        container: Some(ENVOY.to_owned()),
+        follow: request.follow,
+        tail_lines: i64::try_from(request.tail).ok(),
+        since_seconds: since.and_then(|since| i64::try_from(since.as_secs().max(1)).ok()),
+        ..LogParams::default()
+    };
+    let mut pods = Vec::new();
+    live.logs(request, |answer| {
+        match answer {
+            What::Pods(of_fleet) => pods.push(of_fleet),
+            // On one host there is seldom more than one, which needs no name.
+            What::Lines(lines) => each(Logged::Lines(lines))?,
+        }
+        Ok(ControlFlow::Continue(()))
+    })?;
+    if pods.is_empty() { Ok(()) } else { in_cluster(connection, &pods, &params, &mut each) }
+}
+
 /// Reads the logs of pods, with the rights of who asks.
 fn in_cluster(
     connection: &Connection,
     fleets: &[Pods],
-    wanted: &Wanted,
-    since: Option<Duration>,
-    shown: &mut Shown,
-    printer: &mut Printer<'_>,
+    params: &LogParams,
+    each: &mut dyn FnMut(Logged) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     cluster::block_on(async {
         let cluster = Cluster::connect(connection).await?;
-        let params = LogParams {
-            container: Some(ENVOY.to_owned()),
-            follow: wanted.follow,
-            tail_lines: Some(i64::from(wanted.tail)),
-            since_seconds: since.and_then(|since| i64::try_from(since.as_secs().max(1)).ok()),
-            ..LogParams::default()
-        };
         let mut logs: Vec<BoxStream<'_, (String, std::io::Result<String>)>> = Vec::new();
         let mut failures = Vec::new();
         for Pods { namespace, selector } in fleets {
@@ -156,7 +182,7 @@ fn in_cluster(
             let list = ListParams::default().labels(selector);
             let found = cluster.ask(&format!("list pods in namespace {namespace}"), api.list(&list)).await?;
             for name in found.items.into_iter().filter_map(|pod| pod.metadata.name) {
-                match api.log_stream(&name, &params).await {
+                match api.log_stream(&name, params).await {
                     Ok(log) => logs.push(log.lines().map(move |line| (name.clone(), line)).boxed()),
                     Err(error) => failures.push(refused(&format!("read the log of pod {namespace}/{name}"), &error)),
                 }
@@ -168,19 +194,14 @@ fn in_cluster(
         {
             return Err(first);
         }
-        failures.iter().for_each(|failure| printer.warning(&failure.to_string()));
-        shown.named = logs.len() > 1;
+        failures.iter().try_for_each(|failure| each(Logged::Unread(failure.to_string())))?;
+        each(Logged::Sources(logs.len()))?;
         let mut lines = select_all(logs);
-        while let Some((pod, line)) = lines.next().await {
-            match line {
-                Ok(line) => shown.print(
-                    &pod,
-                    &[line],
-                    &Wanted { since: None, route: wanted.route.clone(), ..*wanted },
-                    printer,
-                )?,
-                Err(error) => printer.warning(&format!("the log of pod {pod} broke off: {error}")),
-            }
+        while let Some((proxy, line)) = lines.next().await {
+            each(match line {
+                Ok(line) => Logged::Lines(LogLines { proxy, lines: vec![line] }),
+                Err(error) => Logged::Unread(format!("the log of pod {proxy} broke off: {error}")),
+            })?;
         }
         Ok(())
     })

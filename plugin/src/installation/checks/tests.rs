@@ -460,3 +460,18 @@ fn what_would_be_closed_has_to_be_accepted() {
     });
     assert_eq!(serde_json::to_value(document(&checks, &facts.differences)).unwrap(), told);
 }
+
+#[test]
+fn checks_as_people_and_programs_read_them() {
+    let checks = [
+        Check::good("Kubernetes v1.35.0"),
+        Check::bad(
+            "no agent leads",
+            "the Lease was last renewed 5 minutes ago; see the log of Deployment envoy-gateway",
+        ),
+        Check::doubtful("the proxies' certificate ends in 9 days", "kubectl gateway upgrade renews it"),
+        Check::unknown("whether proxies are connected", "the agent doesn't answer"),
+    ];
+    crate::render::snapshots::check("check", |style| lines(&checks, style));
+    crate::render::snapshots::documents("check", &document(&checks, &Differences::default()));
+}
