@@ -68,8 +68,9 @@ lint: ## Format and lints, warnings denied
 	cargo clippy --workspace --all-targets --locked -- -D warnings
 
 bench: ## What a translation costs at 1,000, 5,000 and 20,000 routes and with many policies, and how fast a warm agent answers
-	cargo build --quiet --locked --release --bin bench --bin kubectl-gateway --bin agent_under_test
-	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TARGET)/release/bench
+	cargo build --quiet --locked --release --bin bench --bin bench_answers --bin kubectl-gateway --bin agent_under_test
+	@$(TARGET)/release/bench
+	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TARGET)/release/bench_answers
 
 score: $(PYTHON) ## How many golden cases agree (they lie beside the project), and whether that is enough
 	cargo build --locked --workspace --bins

@@ -22,6 +22,7 @@ pub mod invariants;
 pub mod judge;
 pub mod load;
 pub mod manifests;
+pub mod measuring;
 pub mod mistakes;
 pub mod pieces;
 pub mod policies;

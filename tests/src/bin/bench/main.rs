@@ -1,10 +1,9 @@
 //! `make bench`: CPU time from parsed objects to encoded snapshots, and memory, for growing numbers of HTTPRoutes.
 //!
 //! Every size runs in a process of its own, so that its memory is its own. Each route has a host name, a Service and an
-//! EndpointSlice of its own, so that one endpoint's change is one cluster's change. Below that: what policies cost, and how long
-//! a warm agent takes to answer. `bench policies 50` tries that part out with 50 in the place of its own sizes.
+//! EndpointSlice of its own, so that one endpoint's change is one cluster's change. Below that: what policies cost.
+//! `bench policies 50` tries that part out with 50 in the place of its own sizes.
 
-mod answers;
 mod policies;
 
 use std::process::{Command, ExitCode};
@@ -18,6 +17,7 @@ use gateway_shared::config::Config;
 use gateway_shared::pipeline::{self, Cache, Outcome};
 use gateway_shared::resources::{Resources, decode};
 use gateway_shared::xds::table::{Change, ResourceType};
+use gateway_tests::measuring::{FRAME, median, millis, route, service, slice};
 use rustix::time::{ClockId, clock_gettime};
 
 /// The agent's, so that memory means the same.
@@ -27,21 +27,11 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 const SIZES: &[usize] = &[1_000, 5_000, 20_000];
 /// How often each change is measured; the median is printed.
 const ROUNDS: usize = 21;
-/// The number of routes an agent is asked about.
-const ANSWERED: usize = 5_000;
 /// How many journals are made to see what one takes.
 const JOURNALS: u16 = 32;
 
-/// What there is beside the routes and their backends.
-const FRAME: [&str; 3] = [
-    r#"{"apiVersion":"gateway.networking.k8s.io/v1","kind":"GatewayClass","metadata":{"name":"eg"},"spec":{"controllerName":"gateway.envoyproxy.io/gatewayclass-controller"}}"#,
-    r#"{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"bench"}}"#,
-    r#"{"apiVersion":"gateway.networking.k8s.io/v1","kind":"Gateway","metadata":{"name":"edge","namespace":"bench"},"spec":{"gatewayClassName":"eg","listeners":[{"name":"http","protocol":"HTTP","port":80}]}}"#,
-];
-
 fn main() -> ExitCode {
     let result = match std::env::args().nth(1) {
-        Some(word) if word == "answers" => answers::measure(ANSWERED),
         Some(word) if word == "policies" => {
             let size = std::env::args().nth(2).map(|size| size.parse().context("the size is a number")).transpose();
             size.and_then(policies::measure)
@@ -60,8 +50,8 @@ fn main() -> ExitCode {
 
 fn all_sizes() -> anyhow::Result<()> {
     println!(
-        "{:>7}  {:>10}  {:>12}  {:>13}  {:>10}  {:>18}  what one endpoint changes",
-        "routes", "cold", "one route", "one endpoint", "RSS", "journal"
+        "{:>7}  {:>10}  {:>12}  {:>13}  {:>10}  {:>10}  {:>18}  what one endpoint changes",
+        "routes", "cold", "one route", "one endpoint", "RSS", "of it data", "journal"
     );
     let program = std::env::current_exe()?;
     for size in SIZES {
@@ -70,10 +60,8 @@ fn all_sizes() -> anyhow::Result<()> {
             return Err(anyhow!("the run with {size} routes failed"));
         }
     }
-    for (word, what) in [("policies", "what policies cost"), ("answers", "how long the agent's answers take")] {
-        if !Command::new(&program).arg(word).status()?.success() {
-            return Err(anyhow!("{what} can't be measured"));
-        }
+    if !Command::new(&program).arg("policies").status()?.success() {
+        return Err(anyhow!("what policies cost can't be measured"));
     }
     Ok(())
 }
@@ -90,35 +78,34 @@ fn measure(size: usize) -> anyhow::Result<()> {
     let mut route_change = Vec::new();
     let mut endpoint_change = Vec::new();
     let mut what = String::new();
-    // Of all changes, the time for noting them.
-    let (journal, mut noting) = (Journal::default(), Duration::ZERO);
-    let mut note = |old: (&Resources, &Outcome), new: (&Resources, &Outcome)| -> anyhow::Result<()> {
-        let started = cpu()?;
-        noted(&journal, old, new);
-        noting += cpu()? - started;
-        Ok(())
-    };
     for round in 0..ROUNDS {
         let index = (round * 7919 + 1) % size;
-        let before = resources.clone();
         resources.insert(object(&route(index, &format!("v{round}")))?);
         let (next, time) = timed(&resources, &config, &mut cache)?;
-        note((&before, &outcome), (&resources, &next))?;
         route_change.push(time);
         drop(std::mem::replace(&mut outcome, next));
 
-        let before = resources.clone();
         resources.insert(object(&slice(index, round + 1))?);
         let (next, time) = timed(&resources, &config, &mut cache)?;
-        note((&before, &outcome), (&resources, &next))?;
         endpoint_change.push(time);
         what = changes(&outcome, &next);
         outcome = next;
     }
-    let noted = 1e3 * millis(noting) / as_float(route_change.len() + endpoint_change.len());
-    let rss = rss_mib()?;
+    // The rest is this program's code.
+    let (rss, data) = (rss_mib()?, mib("RssAnon:")?);
+
+    let (journal, mut noting) = (Journal::default(), Vec::new());
+    for index in 0..ROUNDS.min(size) {
+        resources.insert(object(&route(index, "noted"))?);
+        let next = pipeline::run(&resources, &config, &mut cache);
+        let started = cpu()?;
+        noted(&journal, (&outcome.resources, &outcome), (&resources, &next));
+        noting.push(cpu()? - started);
+        outcome = next;
+    }
+    let noted = 1e3 * millis(median(&mut noting));
     println!(
-        "{size:>7}  {:>7.1} ms  {:>9.2} ms  {:>10.3} ms  {rss:>6.1} MiB  {noted:>3.0} µs, {:>4.1} MiB  {what}",
+        "{size:>7}  {:>7.1} ms  {:>9.2} ms  {:>10.3} ms  {rss:>6.1} MiB  {data:>6.1} MiB  {noted:>3.0} µs, {:>4.1} MiB  {what}",
         millis(cold),
         millis(median(&mut route_change)),
         millis(median(&mut endpoint_change)),
@@ -198,26 +185,6 @@ fn objects(size: usize) -> anyhow::Result<Vec<AnyObject>> {
     Ok(objects)
 }
 
-fn route(index: usize, value: &str) -> String {
-    format!(
-        r#"{{"apiVersion":"gateway.networking.k8s.io/v1","kind":"HTTPRoute","metadata":{{"name":"r{index}","namespace":"bench"}},"spec":{{"parentRefs":[{{"name":"edge"}}],"hostnames":["r{index}.example.com"],"rules":[{{"matches":[{{"path":{{"type":"PathPrefix","value":"/"}}}}],"filters":[{{"type":"ResponseHeaderModifier","responseHeaderModifier":{{"set":[{{"name":"x-bench","value":"{value}"}}]}}}}],"backendRefs":[{{"name":"s{index}","port":3000}}]}}]}}}}"#
-    )
-}
-
-fn service(index: usize) -> String {
-    format!(
-        r#"{{"apiVersion":"v1","kind":"Service","metadata":{{"name":"s{index}","namespace":"bench"}},"spec":{{"clusterIP":"10.0.0.1","ports":[{{"name":"http","port":3000,"targetPort":3000,"protocol":"TCP"}}]}}}}"#
-    )
-}
-
-fn slice(index: usize, round: usize) -> String {
-    let (a, b, c) = (index / 65_536 % 256, index / 256 % 256, index % 256);
-    let last = round % 250;
-    format!(
-        r#"{{"apiVersion":"discovery.k8s.io/v1","kind":"EndpointSlice","metadata":{{"name":"s{index}-1","namespace":"bench","labels":{{"kubernetes.io/service-name":"s{index}"}}}},"addressType":"IPv4","ports":[{{"name":"http","port":3000,"protocol":"TCP"}}],"endpoints":[{{"addresses":["10.{a}.{b}.{c}"],"conditions":{{"ready":true}}}},{{"addresses":["11.{b}.{c}.{last}"],"conditions":{{"ready":true}}}}]}}"#
-    )
-}
-
 fn object(text: &str) -> anyhow::Result<AnyObject> {
     let decoded = decode::manifests("bench", text);
     if let Some(error) = decoded.errors.first() {
@@ -232,24 +199,19 @@ fn cpu() -> anyhow::Result<Duration> {
     Ok(Duration::new(u64::try_from(time.tv_sec)?, u32::try_from(time.tv_nsec)?))
 }
 
-fn median(times: &mut [Duration]) -> Duration {
-    times.sort_unstable();
-    times.get(times.len() / 2).copied().unwrap_or_default()
-}
-
-fn as_float(count: usize) -> f64 {
-    u32::try_from(count).map_or(f64::INFINITY, f64::from)
-}
-
-fn millis(time: Duration) -> f64 {
-    time.as_secs_f64() * 1e3
-}
-
 /// What the process holds at rest, in MiB: what it gave back is gone after a moment.
 fn rss_mib() -> anyhow::Result<f64> {
     std::thread::sleep(Duration::from_secs(2));
+    mib("VmRSS:")
+}
+
+/// A size that the kernel tells of this process, in MiB.
+fn mib(field: &str) -> anyhow::Result<f64> {
     let status = std::fs::read_to_string("/proc/self/status")?;
-    let line = status.lines().find(|line| line.starts_with("VmRSS:")).context("no VmRSS in /proc/self/status")?;
-    let kib: f64 = line.split_whitespace().nth(1).context("no figure after VmRSS")?.parse()?;
+    let line = status
+        .lines()
+        .find(|line| line.starts_with(field))
+        .with_context(|| format!("no {field} in /proc/self/status"))?;
+    let kib: f64 = line.split_whitespace().nth(1).context("a size has no figure")?.parse()?;
     Ok(kib / 1024.0)
 }

@@ -16,10 +16,16 @@ use gateway_shared::trace::request::Request;
 use gateway_tests::agent::{self, Agent};
 use gateway_tests::envoy;
 use gateway_tests::host::Host;
+use gateway_tests::measuring::{FRAME, median, millis, route, service, slice};
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 
-use super::{median, millis, route, service, slice};
+/// The agent's.
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+
+/// The number of routes an agent is asked about.
+const ROUTES: usize = 5_000;
 
 /// How often each question is asked; the median is printed.
 const ROUNDS: usize = 11;
@@ -27,9 +33,10 @@ const ROUNDS: usize = 11;
 /// The same for questions that take a second each.
 const ROUNDS_FROM_FILES: usize = 3;
 
-/// Asks an agent with `size` routes, and one proxy that has them all.
-pub(super) fn measure(size: usize) -> anyhow::Result<()> {
-    let mut documents = super::FRAME.map(str::to_owned).to_vec();
+/// Asks an agent with one proxy that has all routes.
+fn main() -> anyhow::Result<()> {
+    let size = ROUTES;
+    let mut documents = FRAME.map(str::to_owned).to_vec();
     documents.extend((0..size).flat_map(|index| [route(index, "v"), service(index), slice(index, 0)]));
     let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
     tokio::runtime::Runtime::new()?.block_on(ask(&documents, size))?;
@@ -62,6 +69,9 @@ fn with_envoy(documents: &[&str], size: usize) -> anyhow::Result<()> {
     for words in [
         "explain httproute/r1",
         "status",
+        "explain gateway/edge",
+        "graph",
+        "snapshot",
         "proxies",
         "log-level",
         "config listener",
