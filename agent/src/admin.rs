@@ -14,10 +14,10 @@ use tokio_util::sync::CancellationToken;
 use crate::metrics::Metrics;
 use crate::program::logging::LogLevel;
 
-/// Why the agent is not ready, or nothing when it is.
+/// Returns why the agent is not ready, or `None` when it is.
 pub type Readiness = Arc<dyn Fn() -> Option<String> + Send + Sync>;
 
-/// What the interface shows and turns.
+/// The state that the admin interface reads and changes.
 #[derive(Clone)]
 pub struct Admin {
     /// The metrics.
@@ -42,10 +42,7 @@ pub async fn serve(listener: TcpListener, admin: Admin, stop: CancellationToken)
     axum::serve(listener, router).with_graceful_shutdown(stop.cancelled_owned()).await
 }
 
-/// Serves metrics alone, where others than administrators may see them, until `stop`.
-///
-/// # Errors
-/// When the listener fails as a whole.
+/// Serves only metrics, on an address that non-administrators may reach, until `stop`.
 pub async fn serve_metrics(listener: TcpListener, admin: Admin, stop: CancellationToken) -> std::io::Result<()> {
     let router = Router::new().route("/metrics", get(metrics)).with_state(admin);
     axum::serve(listener, router).with_graceful_shutdown(stop.cancelled_owned()).await

@@ -1,4 +1,4 @@
-//! One whole agent: who is started, in which order, and who is told what.
+//! Starts the agent's components in order and wires them together.
 
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -51,7 +51,7 @@ use crate::xds::metrics::XdsMetrics;
 use crate::xds::service::{XdsOptions, XdsServer};
 use crate::xds::tls::{self, Proxies, Transport};
 
-/// So many objects that proxies refuse wait for the next translation; more are found again after it.
+/// How many verdicts on rejected objects can queue for the next translation. Any others are found again after it.
 const VERDICTS_AT_ONCE: usize = 16;
 
 /// A running agent. Dropped without [`Agent::shut_down`] it stops serving and leaves its Envoys to their guards.
@@ -60,9 +60,9 @@ pub struct Agent {
     pub addresses: Addresses,
     /// The latest translation.
     pub latest: Latest,
-    /// What proxies are served.
+    /// The snapshots served to proxies.
     pub snapshots: SnapshotCache,
-    /// What was delivered to them.
+    /// What was delivered to the proxies.
     pub ledger: Ledger,
     settings: Settings,
     log_level: LogLevel,
@@ -72,7 +72,7 @@ pub struct Agent {
     _stop_at_drop: DropGuard,
 }
 
-/// Where an agent serves, with the ports the system chose where it was left to it.
+/// The agent's bound addresses, including ports that the OS assigned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Addresses {
     /// The xDS server; `None` where it has a socket instead.
@@ -202,7 +202,7 @@ impl Agent {
             extensions: config.extension_kinds().into(),
             access: match (&client, &settings.certificates) {
                 (Some(client), Some(_)) => Access::checked(client),
-                // Whoever opens the socket is who runs the agent.
+                // Only the agent's own user can open the socket.
                 _ => Access::Open { keys: api_listener.is_none() },
             },
         };
@@ -254,7 +254,7 @@ impl Agent {
         })
     }
 
-    /// What runs on this host; `None` when somebody else runs the Envoys.
+    /// The status of the Envoys on this host; `None` when the agent doesn't run them.
     #[must_use]
     pub fn host_status(&self) -> Option<watch::Receiver<HostStatus>> {
         self.host.as_ref().map(Host::status)
@@ -266,11 +266,11 @@ impl Agent {
         &self.tasks
     }
 
-    /// Keeps the Envoys of this host as translations ask for them. Ends when the agent can't go on, and says why.
+    /// Reconciles this host's Envoys with each translation. Returns the reason when an essential task fails.
     pub async fn broken(&self) -> String {
         tokio::select! {
             why = self.tasks.broken() => why,
-            // It ends with the translation, which is one of those tasks.
+            // `keep_host` ends when the translation task does, which is an essential task.
             () = self.keep_host() => self.tasks.broken().await,
         }
     }
@@ -288,12 +288,12 @@ impl Agent {
         }
     }
 
-    /// Goes on with `newer` settings. An agent has the same ones as long as it lives, so that no part of it goes by others
-    /// than the rest; only the log level is changed in place. For anything else the agent ends and another one begins, which
-    /// takes its Envoys over as they are. Where that one can't begin, the settings before go on.
+    /// Applies `newer` settings. Settings are fixed for an agent's lifetime, so that all components agree on them; only
+    /// the log level changes in place. Any other change stops this agent and starts a new one, which adopts the running
+    /// Envoys. If that start fails, the previous settings are restored.
     ///
     /// # Errors
-    /// When an agent can't begin again with the settings it had.
+    /// When the restart with the previous settings fails too.
     pub async fn renewed(mut self, newer: Settings, guard_program: PathBuf) -> anyhow::Result<Self> {
         if newer.log_level != self.settings.log_level
             && let Err(error) = self.log_level.set(&newer.log_level)
@@ -321,7 +321,7 @@ impl Agent {
         }
     }
 
-    /// Stops serving, and leaves its Envoys to whoever comes next.
+    /// Stops serving, and leaves its Envoys running for the next agent.
     pub async fn leave(self) {
         let Self { host, tasks, stop, .. } = self;
         if let Some(host) = host {
@@ -334,7 +334,7 @@ impl Agent {
     pub async fn shut_down(self) {
         let Self { host, tasks, stop, .. } = self;
         if let Some(host) = host {
-            // The xDS server goes on meanwhile: a draining Envoy that loses it would only log about it.
+            // The xDS server keeps running meanwhile: losing it would only make a draining Envoy log about it.
             host.shut_down().await;
         }
         end(&tasks, &stop).await;
@@ -355,7 +355,7 @@ async fn bind(address: SocketAddr, what: &str, flag: &str) -> anyhow::Result<Tcp
         .with_context(|| format!("{what} can't listen on {address}; name another address with {flag}"))
 }
 
-/// The address at which Envoys of this host reach who listens at `address`.
+/// The address at which Envoys on this host reach a server bound to `address`.
 fn reached_from_here(address: SocketAddr) -> SocketAddr {
     let ip = if address.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { address.ip() };
     SocketAddr::new(ip, address.port())
@@ -373,7 +373,7 @@ fn start_host(settings: &HostSettings, guard_program: PathBuf) -> anyhow::Result
     Host::start(HostConfig { state_dir: state_dir.clone(), envoy, guard_program, grace: *grace })
 }
 
-/// Who knows what becomes of translations.
+/// The sources of live evidence about translations.
 fn witnesses(
     settings: &Settings,
     cluster: Option<&Cluster>,
@@ -390,7 +390,7 @@ fn witnesses(
     witnesses.in_cluster(ours.pod.clone(), pods, peers)
 }
 
-/// The other agents of our control plane; `None` where there can't be any, or nobody could prove to be one.
+/// The other agents of this control plane; `None` outside a cluster, or without certificates to authenticate them.
 fn peers(settings: &Settings, client: Option<&Client>) -> Option<Peers> {
     let (client, cluster, certificates) = (client?, settings.cluster.as_ref()?, settings.certificates.clone()?);
     let namespace = settings.translation.controller_namespace.clone();
@@ -424,7 +424,7 @@ fn xds_options(settings: &Settings, client: Option<&Client>, latest: &Latest) ->
     }
 }
 
-/// What files held when they were last whole, in the state directory.
+/// The last valid content of the watched files, kept in the state directory.
 const LAST_READ: &str = "last-read";
 
 /// Watches the cluster or the files of `settings`.
@@ -447,7 +447,7 @@ fn start_provider(
     }
 }
 
-/// Where the next agent finds what proxies refuse.
+/// Where objects that proxies rejected are persisted for the next agent.
 fn refusal_memory(settings: &Settings, cluster: Option<&Cluster>) -> RefusalMemory {
     match (&settings.cluster, cluster, &settings.host) {
         (Some(settings), Some(Cluster { client, .. }), _) => {
@@ -458,7 +458,7 @@ fn refusal_memory(settings: &Settings, cluster: Option<&Cluster>) -> RefusalMemo
     }
 }
 
-/// Where the agent answers about itself.
+/// The listeners for the admin interface, metrics and health checks.
 struct AdminListeners {
     admin: TcpListener,
     metrics: Option<TcpListener>,
@@ -504,7 +504,7 @@ async fn count_envoys(mut status: watch::Receiver<HostStatus>, metrics: Metrics,
     }
 }
 
-/// The Envoys that a translation asks for.
+/// The Envoys that should run for a translation.
 fn desired(translated: &Translated, xds: Option<SocketAddr>, drain_timeout: Duration) -> Desired {
     let Translated { outcome, loaded } = translated;
     let mut proxies = Vec::new();

@@ -25,7 +25,7 @@ struct Severity {
     severity: &'static str,
 }
 
-/// All metrics. Clones count together.
+/// All metrics. Clones share their values.
 #[derive(Clone, Debug)]
 pub struct Metrics {
     registry: Arc<Mutex<Registry>>,
@@ -108,7 +108,7 @@ impl Metrics {
         work(&mut self.registry.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// The text Prometheus reads.
+    /// The metrics in the text format that Prometheus scrapes.
     #[must_use]
     pub fn encode(&self) -> String {
         let mut text = String::new();
@@ -138,7 +138,7 @@ impl Metrics {
         self.panics.get_or_create(&TRANSLATION).inc();
     }
 
-    /// So many Envoys run here, and so many of them are ready.
+    /// Records how many Envoys run on this host, and how many of them are ready.
     pub fn envoys(&self, running: usize, ready: usize) {
         self.envoys.set(count(running));
         self.envoys_ready.set(count(ready));

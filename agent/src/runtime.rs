@@ -61,7 +61,7 @@ fn agent(args: &Args) -> anyhow::Result<()> {
     let surroundings = Surroundings::of_process();
     let settings = Settings::read(args, &surroundings)?;
     let log_level = logging::start(&settings.log_level, settings.log_format).map_err(anyhow::Error::msg)?;
-    // Known before the file can be replaced by a newer version.
+    // Resolved now, before an upgrade can replace the binary.
     let program = std::env::current_exe().context("can't find our own program")?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
@@ -77,7 +77,7 @@ fn agent(args: &Args) -> anyhow::Result<()> {
     })
 }
 
-/// Lives with an agent until it is told to stop, and gives it back to be stopped.
+/// Handles signals and reloads until a stop signal, then returns the agent for shutdown.
 async fn live(
     mut agent: Agent,
     read: impl Fn() -> anyhow::Result<Settings>,
@@ -98,7 +98,8 @@ async fn live(
                 info!("{why}: draining");
                 return Ok(agent);
             }
-            // Half an agent looks well and does harm. Whoever started the program starts it again; Envoys wait for that.
+            // A partly failed agent would look healthy and do harm. Exit, so that the supervisor restarts it; the
+            // Envoys keep running meanwhile.
             Event::Broken(why) => {
                 agent.leave().await;
                 bail!("{why}: the agent can't go on, and ends; its Envoys serve on for a while: start it again");
@@ -113,7 +114,7 @@ enum Event {
     Stop(&'static str),
 }
 
-/// What the outside world tells the program.
+/// The sources of external events: signals, and changes to the configuration file.
 struct Signals {
     terminate: Signal,
     interrupt: Signal,
@@ -155,11 +156,11 @@ impl Signals {
     }
 }
 
-/// The configuration file, and what was seen of it.
+/// Detects changes to the configuration file.
 struct ConfigFile {
     path: PathBuf,
     used: Option<Vec<u8>>,
-    /// What it held when it was looked at last.
+    /// Its content at the last poll.
     last: Option<Vec<u8>>,
 }
 
@@ -169,7 +170,8 @@ impl ConfigFile {
         Self { path: path.to_owned(), last: used.clone(), used }
     }
 
-    /// Whether it holds something new `now`. What is being written is another thing at each look, or nothing.
+    /// Whether the content `now` is new. It must be non-empty and the same in two polls in a row, so that a
+    /// half-written file is ignored.
     fn has_changed(&mut self, now: Option<Vec<u8>>) -> bool {
         let Some(now) = now.filter(|now| !now.trim_ascii().is_empty()) else { return false };
         let settled = self.last.as_ref() == Some(&now);

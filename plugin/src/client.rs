@@ -1,4 +1,4 @@
-//! How to ask an agent: at an address, the one on this host, or the one of a cluster.
+//! The client of the agent's API. The agent is at a given address, on this host, or in a cluster.
 
 use std::future::Future;
 use std::path::Path;
@@ -37,39 +37,39 @@ use crate::cluster::{self, Cluster, causes};
 use crate::exit::{Exit, Failure};
 use crate::reach;
 
-/// The most bytes of one answer: thousands of rows are a few MiB.
+/// The maximum size of a response, in bytes. Thousands of rows take a few MiB.
 pub(crate) const ANSWER_LIMIT: usize = 256 << 20;
 
-/// How long people wait for a whole answer before they would rather see a part of it.
+/// How long to wait for the full response before showing a partial one.
 const IMPATIENCE: Duration = Duration::from_millis(300);
 
-/// An agent that can be asked.
+/// A client for an agent.
 #[derive(Debug)]
 pub struct Live<'a> {
     asked: &'a Agent,
     way: Way,
     namespace: String,
-    /// What answers in its place.
+    /// The archive that is queried instead of an agent.
     recorded: Option<Box<Recorded>>,
 }
 
 /// How an agent is reached.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Way {
-    /// At an address, as it is.
+    /// Directly, at this address.
     Address(String),
-    /// As the one our user runs on this host.
+    /// On this host, where the current user runs it.
     Local,
-    /// As the one that is installed in a namespace of the cluster.
+    /// Through the cluster that it is installed in.
     Cluster {
         /// The namespace.
         namespace: String,
     },
-    /// Not at all: an archive of this name has what it said.
+    /// No agent: its responses are read from the archive with this name.
     Recorded(String),
 }
 
-/// Sent with each question.
+/// The caller's credentials, added to each request.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Identity(MetadataMap);
 
@@ -84,16 +84,16 @@ impl Interceptor for Identity {
     }
 }
 
-/// What a question goes through.
+/// The gRPC channel that requests are sent on.
 pub(crate) type Service = InterceptedService<Channel, Identity>;
 
 type Client = AgentClient<Service>;
 
 impl<'a> Live<'a> {
-    /// The agent that is meant.
+    /// A client for the agent that the flags select.
     ///
     /// # Errors
-    /// When it is one of a cluster, and the kubeconfig can't be used.
+    /// When the agent is in a cluster, and the kubeconfig can't be used.
     pub fn new(asked: &'a Agent) -> Result<Self, Failure> {
         if let Some(path) = &asked.from {
             let recorded = Box::new(Recorded::open(path)?);
@@ -115,10 +115,10 @@ impl<'a> Live<'a> {
         Ok(Self { asked, way, namespace, recorded: None })
     }
 
-    /// The agent that is meant, unless `files` are asked.
+    /// A client for the selected agent, or `None` if `files` are given instead.
     ///
     /// # Errors
-    /// As with [`Live::new`], and when files and an archive are named.
+    /// As with [`Live::new`], and when both files and an archive are given.
     pub fn unless(files: &Files, asked: &'a Agent) -> Result<Option<Self>, Failure> {
         match (files.filename.is_empty(), &asked.from) {
             (true, _) => Self::new(asked).map(Some),
@@ -133,21 +133,21 @@ impl<'a> Live<'a> {
         &self.way
     }
 
-    /// The namespace that is meant where none is named: the context's.
+    /// The default namespace: that of the kubeconfig context.
     #[must_use]
     pub fn namespace(&self) -> &str {
         &self.namespace
     }
 
-    /// The archive that answers in its place.
+    /// The archive that is queried instead of an agent.
     pub(crate) fn recorded(&self) -> Option<&Recorded> {
         self.recorded.as_deref()
     }
 
-    /// Asks it to explain objects.
+    /// Asks the agent to explain objects.
     ///
     /// # Errors
-    /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
+    /// When the agent is unreachable, times out, refuses, or responds in an unknown version.
     pub fn explain(&self, questions: &[Question]) -> Result<Vec<Report>, Failure> {
         if let Some(recorded) = &self.recorded {
             return recorded.explain(questions);
@@ -160,10 +160,10 @@ impl<'a> Live<'a> {
         answer.into_inner().reports.iter().map(|report| document(report)).collect()
     }
 
-    /// Asks it for the rows of `request`.
+    /// Gets the status rows for `request`.
     ///
     /// # Errors
-    /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
+    /// When the agent is unreachable, times out, refuses, or responds in an unknown version.
     pub fn status(&self, request: StatusRequest) -> Result<StatusList, Failure> {
         if let Some(recorded) = &self.recorded {
             return recorded.status(&request);
@@ -172,7 +172,8 @@ impl<'a> Live<'a> {
         document(&answer.into_inner().list)
     }
 
-    /// The same. Where proxies keep the answer waiting, `meanwhile` is given what is known without them.
+    /// Gets the status rows. If slow proxies delay the response, `meanwhile` first receives the rows without their
+    /// data.
     ///
     /// # Errors
     /// As with [`Live::status`].
@@ -199,10 +200,10 @@ impl<'a> Live<'a> {
         document(&answer.into_inner().list)
     }
 
-    /// Asks it what hangs on what.
+    /// Gets the dependency graph.
     ///
     /// # Errors
-    /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
+    /// When the agent is unreachable, times out, refuses, or responds in an unknown version.
     pub fn graph(&self, request: GraphRequest) -> Result<Graph, Failure> {
         if let Some(recorded) = &self.recorded {
             return recorded.graph(&request);
@@ -211,10 +212,10 @@ impl<'a> Live<'a> {
         document(&answer.into_inner().graph)
     }
 
-    /// Asks it where `request` goes.
+    /// Asks the agent to trace `request`.
     ///
     /// # Errors
-    /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
+    /// When the agent is unreachable, times out, refuses, or responds in an unknown version.
     pub fn trace(&self, request: &Traced, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
         if let Some(recorded) = &self.recorded {
             return recorded.trace(request, gateway);
@@ -224,10 +225,10 @@ impl<'a> Live<'a> {
         document(&answer.into_inner().trace)
     }
 
-    /// Has it send `request` through one proxy, or through all.
+    /// Asks the agent to send `request` through one proxy, or through all.
     ///
     /// # Errors
-    /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
+    /// When the agent is unreachable, times out, refuses, or responds in an unknown version.
     pub fn send(&self, request: &Traced, gateway: Option<&ObjectKey>, all_proxies: bool) -> Result<Trace, Failure> {
         let limit = self.asked.connection.request_timeout.as_millis();
         let milliseconds = u64::try_from(limit).unwrap_or(u64::MAX);
@@ -236,20 +237,20 @@ impl<'a> Live<'a> {
         document(&answer.into_inner().trace)
     }
 
-    /// Asks it how the last changes of an object travelled.
+    /// Gets how an object's latest changes propagated.
     ///
     /// # Errors
-    /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
+    /// When the agent is unreachable, times out, refuses, or responds in an unknown version.
     pub fn journey(&self, kind: Kind, key: &ObjectKey) -> Result<Journey, Failure> {
         let request = JourneyRequest { target: Some(target(kind, &key.namespace, Some(&key.name))) };
         let answer = self.ask(|mut client| async move { client.journey(request).await })?;
         document(&answer.into_inner().journey)
     }
 
-    /// Asks it what would come of applying `objects`.
+    /// Previews the effect of applying `objects`.
     ///
     /// # Errors
-    /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
+    /// When the agent is unreachable, times out, refuses, or responds in an unknown version.
     pub fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure> {
         if let Some(recorded) = &self.recorded {
             return recorded.preview(objects);
@@ -260,10 +261,10 @@ impl<'a> Live<'a> {
         document(&answer.into_inner().preview)
     }
 
-    /// Asks it for the proxies of the Gateways of `request`.
+    /// Lists the proxies of the Gateways of `request`.
     ///
     /// # Errors
-    /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
+    /// When the agent is unreachable, times out, refuses, or responds in an unknown version.
     pub fn proxies(&self, request: ProxiesRequest) -> Result<ProxyList, Failure> {
         if let Some(recorded) = &self.recorded {
             return recorded.proxies(&request);
@@ -272,10 +273,10 @@ impl<'a> Live<'a> {
         document(&answer.into_inner().list)
     }
 
-    /// Asks it which version it is, and which its answers are.
+    /// Gets the agent's version and API version.
     ///
     /// # Errors
-    /// When it can't be reached, takes too long or refuses.
+    /// When the agent is unreachable, times out or refuses.
     pub fn version(&self) -> Result<VersionResponse, Failure> {
         if let Some(recorded) = &self.recorded {
             return recorded.version();
@@ -284,7 +285,7 @@ impl<'a> Live<'a> {
         Ok(answer.into_inner())
     }
 
-    /// Connects, asks once, and waits for at most the time the user gives.
+    /// Connects and makes one call, within `--request-timeout`.
     fn ask<T, F, A>(&self, question: F) -> Result<T, Failure>
     where
         F: FnOnce(Client) -> A,
@@ -296,7 +297,7 @@ impl<'a> Live<'a> {
         }))
     }
 
-    /// What `asked` comes to, within the time the user gives and `more`.
+    /// Awaits `asked` for at most `--request-timeout` plus `more`.
     pub(crate) async fn in_time<T>(
         &self,
         more: Duration,
@@ -312,21 +313,21 @@ impl<'a> Live<'a> {
         })
     }
 
-    /// What its refusal says, and what can be done.
+    /// Turns an error status from the agent into a failure with hints.
     pub(crate) fn refused(&self, status: &Status) -> Failure {
         refused(&self.way, status)
     }
 
-    /// What questions go through.
+    /// Connects to the agent. The returned service adds the caller's credentials to each request.
     pub(crate) async fn connect(&self) -> Result<Service, Failure> {
         let (channel, identity) = self.channel().await?;
         Ok(InterceptedService::new(channel, Identity(identity)))
     }
 
-    /// A connection to it, and what has to go with each question so that it knows who asks.
+    /// A channel to the agent, and the metadata that identifies the caller in each request.
     ///
     /// # Errors
-    /// When it can't be reached.
+    /// When the agent is unreachable.
     pub async fn channel(&self) -> Result<(Channel, MetadataMap), Failure> {
         Ok(match &self.way {
             Way::Address(address) => (at(std::slice::from_ref(address)).await?, MetadataMap::new()),
@@ -344,14 +345,14 @@ impl<'a> Live<'a> {
     }
 }
 
-/// One request, as the agent is asked about it.
+/// Builds the API request to trace `request`.
 fn traced(request: &Traced, gateway: Option<&ObjectKey>) -> Result<TraceRequest, Failure> {
     let request = serde_json::to_vec(request)
         .map_err(|error| Failure::new(Exit::Usage, format!("the request can't be sent: {error}")))?;
     Ok(TraceRequest { request, gateway: gateway.map(ToString::to_string).unwrap_or_default() })
 }
 
-/// One object, or all of a kind where none is named, as the agent is asked about it.
+/// The API target for one object, or for all objects of a kind if `name` is `None`.
 pub(crate) fn target(kind: Kind, namespace: &str, name: Option<&str>) -> Target {
     let (kind, name) = typed(kind, name);
     Target { kind: kind.to_owned(), namespace: namespace.to_owned(), name: name.map(str::to_owned) }
@@ -368,7 +369,7 @@ impl std::fmt::Display for Way {
     }
 }
 
-/// Which agent is meant: one whose address is named, else the cluster's, else the one on this host.
+/// Selects the agent: the one at the given address, else the cluster's, else the one on this host.
 fn way(asked: &Agent, cluster_is_configured: bool) -> Way {
     let Agent { agent, from: _, control_plane_namespace, connection: _ } = asked;
     match agent {
@@ -379,19 +380,18 @@ fn way(asked: &Agent, cluster_is_configured: bool) -> Way {
     }
 }
 
-/// Where an agent on this host answers, unless it was told otherwise: on a socket where it runs its Envoys itself, else on a
-/// port.
+/// The default addresses of an agent on this host: a socket if it runs its own Envoys, else a port.
 fn local(home: Option<&Path>) -> Vec<String> {
     let socket = home.map(|home| home.join(HOST_STATE).join(HOST_API_SOCKET).display().to_string());
     socket.into_iter().chain([format!("127.0.0.1:{API_PORT}")]).collect()
 }
 
-/// Whether an agent of our user has its socket on this host.
+/// Whether the current user's agent has a socket on this host.
 pub(crate) fn runs_here() -> bool {
     local(std::env::home_dir().as_deref()).iter().any(|address| Path::new(address).exists())
 }
 
-/// What tonic calls an address: a path is one of a socket.
+/// Turns an address into a URL for tonic. A path is taken as a Unix socket.
 fn url(address: &str) -> String {
     match address {
         _ if address.contains("://") || address.starts_with("unix:") => address.to_owned(),
@@ -400,7 +400,7 @@ fn url(address: &str) -> String {
     }
 }
 
-/// A channel to the first of these addresses where somebody answers, in plain text.
+/// A plaintext channel to the first of these addresses that accepts a connection.
 async fn at(addresses: &[String]) -> Result<Channel, Failure> {
     let mut silent = Vec::new();
     for address in addresses {
@@ -419,7 +419,7 @@ async fn at(addresses: &[String]) -> Result<Channel, Failure> {
         .hint("or ask files instead, without any agent: -f manifests/"))
 }
 
-/// A channel inside a tunnel. When that ends, so does the channel.
+/// A channel over a tunnel. It can't reconnect once the tunnel closes.
 async fn inside(tunnel: reach::Tunnel) -> Result<Channel, Failure> {
     let mut tunnel = Some(TokioIo::new(tunnel));
     let connector = tower::service_fn(move |_| {
@@ -431,7 +431,7 @@ async fn inside(tunnel: reach::Tunnel) -> Result<Channel, Failure> {
         .map_err(|error| Failure::new(Exit::Undetermined, format!("the agent doesn't answer: {}", causes(&error))))
 }
 
-/// The agent said no.
+/// Turns an error status from the agent into a failure with hints.
 fn refused(way: &Way, status: &Status) -> Failure {
     let message = status.message();
     match status.code() {
@@ -447,7 +447,7 @@ fn refused(way: &Way, status: &Status) -> Failure {
     }
 }
 
-/// An answer, in a version that is known here.
+/// Parses a JSON response, which must be in a known version.
 pub(crate) fn document<T: DeserializeOwned>(json: &[u8]) -> Result<T, Failure> {
     serde_json::from_slice(json).map_err(|error| {
         Failure::new(Exit::Undetermined, format!("the agent's answer can't be read: {error}"))

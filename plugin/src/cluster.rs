@@ -1,4 +1,4 @@
-//! How to reach a cluster: a kubeconfig, the flags on top of it, and the client they make.
+//! Builds a Kubernetes client from a kubeconfig and the flags that override it.
 
 use std::ffi::OsString;
 use std::future::Future;
@@ -20,18 +20,18 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// A cluster, as one user sees it.
 #[derive(Clone)]
 pub struct Cluster {
-    /// The API server.
+    /// The API server client.
     pub client: Client,
-    /// How it is reached, and who asks.
+    /// The connection settings and credentials.
     pub config: Config,
     /// The namespace the context names, or `default`.
     pub namespace: String,
-    /// How long one question may take; `None` for as long as it likes.
+    /// The timeout of one request; `None` for no timeout.
     pub request_timeout: Option<Duration>,
 }
 
 impl Cluster {
-    /// The cluster that the kubeconfig and the flags mean. Asks nothing of it yet. Call it inside [`block_on`].
+    /// Builds the client from the kubeconfig and the flags, without sending a request. Call it inside [`block_on`].
     ///
     /// # Errors
     /// When there is no kubeconfig, or it can't be used.
@@ -44,10 +44,10 @@ impl Cluster {
         Ok(Self { client, config, namespace, request_timeout })
     }
 
-    /// The answer to one question of the API server, within the time the user gives.
+    /// Awaits one API server request, within `--request-timeout`.
     ///
     /// # Errors
-    /// What the API server answered instead (see [`refused`]), or that it didn't in time.
+    /// When the API server returns an error (see [`refused`]), or times out.
     pub async fn ask<T>(
         &self,
         what: &str,
@@ -63,10 +63,10 @@ impl Cluster {
         answer.map_err(|error| refused(what, &error))
     }
 
-    /// How this API server calls the objects of `kind`, in the version it prefers. That takes several questions.
+    /// Discovers the API resource for `kind`, in the server's preferred version. This takes several requests.
     ///
     /// # Errors
-    /// When it doesn't know the kind, or can't be asked.
+    /// When the server doesn't serve the kind, or the requests fail.
     pub async fn resource(&self, kind: Kind) -> Result<ApiResource, Failure> {
         let group = kube::discovery::group(&self.client, kind.group());
         let group = self.ask(&format!("find out about {}", kind.kind()), group).await?;
@@ -88,23 +88,23 @@ impl Cluster {
     }
 }
 
-/// Whether there is a cluster to ask when nobody says so: a kubeconfig in its usual places, or the pod we run in.
+/// Whether a cluster is configured: by flags, by a kubeconfig in a default location, or by running in a pod.
 #[must_use]
 pub fn is_configured(connection: &Connection) -> bool {
     connection.names_a_cluster() || Places::of_process().is_anywhere()
 }
 
-/// Runs what talks to a cluster.
+/// Runs `work`, which talks to a cluster, on a new runtime.
 ///
 /// # Errors
-/// When the network can't be used from here, and what `work` fails with.
+/// When the runtime can't be started, or `work` fails.
 pub fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     let mut outcome = None;
     run(pin!(async { outcome = Some(work.await) }))?;
     outcome.unwrap_or_else(|| Err(Failure::new(Exit::Undetermined, "the work ended without an outcome")))
 }
 
-/// Runs `work` to its end. It is the same code for whatever is done: a copy for each kind of work is half a megabyte.
+/// Runs `work` to completion. Not generic, because a copy for each future type costs half a megabyte.
 fn run(work: Pin<&mut dyn Future<Output = ()>>) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let no_network = |error| Failure::new(Exit::Undetermined, format!("the network can't be used from here: {error}"));
@@ -112,7 +112,7 @@ fn run(work: Pin<&mut dyn Future<Output = ()>>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The API server said no, or nothing: `what` says what it was asked for, such as `list pods in default`.
+/// Turns a failed API server request into a failure. `what` describes the request, such as `list pods in default`.
 #[must_use]
 pub fn refused(what: &str, error: &kube::Error) -> Failure {
     match error {
@@ -129,7 +129,7 @@ pub fn refused(what: &str, error: &kube::Error) -> Failure {
     }
 }
 
-/// An error and what caused it, in one line, nothing said twice.
+/// An error and its causes on one line, without repetitions.
 #[must_use]
 pub fn causes(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
@@ -151,7 +151,7 @@ struct Places {
     variable: Option<OsString>,
     /// `~/.kube/config`.
     home: Option<PathBuf>,
-    /// Whether we run in a pod that has an account.
+    /// Whether we run in a pod with a service account.
     in_pod: bool,
 }
 
@@ -165,7 +165,7 @@ impl Places {
         }
     }
 
-    /// The files that are there. As kubectl does, names of `KUBECONFIG` behind which there is no file are passed over.
+    /// The files that exist. Like kubectl, skips entries of `KUBECONFIG` that don't.
     fn files(&self) -> Vec<PathBuf> {
         match &self.variable {
             Some(list) => std::env::split_paths(list).filter(|path| path.is_file()).collect(),
@@ -201,7 +201,7 @@ async fn configuration(connection: &Connection, places: &Places) -> Result<Confi
     Ok(config)
 }
 
-/// The files as one kubeconfig; the first to say something wins.
+/// Merges the files into one kubeconfig. The first file to set a value wins.
 fn read(files: &[PathBuf]) -> Result<Kubeconfig, Failure> {
     files.iter().try_fold(Kubeconfig::default(), |merged, path| {
         let next = Kubeconfig::read_from(path).map_err(|error| unreadable(path, &error))?;

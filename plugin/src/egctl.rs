@@ -1,23 +1,23 @@
-//! The names that `egctl` has for what we do, for scripts that have them: `config envoy-proxy`, `x status`, `x translate`, `x collect`, `x validate`.
+//! Aliases for scripts written for `egctl`: `config envoy-proxy`, `x status`, `x translate`, `x collect`, `x validate`.
 
 use std::ffi::OsString;
 
-/// A command line in our words, and what of it is passed over.
+/// A command line converted to our syntax, with notes on what was ignored.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Translated {
     /// The command line; the first word is the program's own name.
     pub words: Vec<OsString>,
-    /// What has no effect, one sentence each.
+    /// The flags that were ignored, one sentence each.
     pub notes: Vec<String>,
 }
 
-/// One of `egctl`'s flags that we call otherwise or don't have.
+/// An `egctl` flag that has another name here, or no equivalent.
 struct Flag {
     long: &'static str,
     short: Option<char>,
     /// Whether a value follows.
     has_value: bool,
-    /// What it is called here; nothing where it has no effect.
+    /// Our equivalent, or `None` if the flag is ignored.
     ours: Option<&'static str>,
 }
 
@@ -56,14 +56,14 @@ const COMMANDS: &[(&str, &str, &[Flag])] = &[
     ("uninstall", "uninstall", &[]),
 ];
 
-/// `egctl config envoy-proxy`. Its namespace is that of the pods, ours that of their Gateways.
+/// `egctl config envoy-proxy`. Its `--namespace` selects pods, whereas ours selects Gateways.
 const CONFIG: (&str, &str, &[Flag]) = (
     "config",
     "config",
     &[flag("labels", Some('l'), true, Some("--selector")), flag("namespace", Some('n'), true, None)],
 );
 
-/// What stands for several types in `egctl x status`.
+/// The aliases for several types in `egctl x status`.
 const TYPES: [(&str, &str); 3] = [
     ("all", ""),
     ("xroute", "httproute,grpcroute,tcproute,udproute,tlsroute"),
@@ -73,7 +73,7 @@ const TYPES: [(&str, &str); 3] = [
     ),
 ];
 
-/// `words` as we have them. What isn't `egctl`'s stays as it is.
+/// Converts an `egctl` command line to ours. Any other is returned unchanged.
 #[must_use]
 pub fn translated(words: Vec<OsString>) -> Translated {
     let text = |index: usize| words.get(index).and_then(|word| word.to_str());
@@ -114,7 +114,7 @@ pub fn translated(words: Vec<OsString>) -> Translated {
     translated
 }
 
-/// A word that is no flag we call otherwise.
+/// Converts an argument that isn't one of the mapped flags, expanding type aliases.
 fn argument(command: &str, word: &str) -> Option<OsString> {
     let several = TYPES.iter().find(|(theirs, _)| command == "status" && word.eq_ignore_ascii_case(theirs));
     let word = several.map_or(word, |(_, types)| types);

@@ -8,9 +8,9 @@ use std::process::ExitCode;
 pub enum Exit {
     /// All is well.
     Fine,
-    /// The question was answered, and the answer is that something is wrong.
+    /// The command ran, and found a problem.
     Problem,
-    /// The question could not be answered.
+    /// The command could not determine the result.
     Undetermined,
     /// No answer came in time.
     TimedOut,
@@ -44,16 +44,16 @@ impl From<Exit> for ExitCode {
 /// Why a command gave up.
 #[derive(Debug)]
 pub enum Failure {
-    /// Said on stderr as `error: …`, with lines that help, and ends with `exit`.
+    /// Printed to stderr as `error: …`, followed by the hints. The process exits with `exit`.
     Told {
-        /// How the process ends.
+        /// The exit code.
         exit: Exit,
         /// What is wrong, and where.
         message: String,
         /// What to do next, one line each.
         hints: Vec<String>,
     },
-    /// Whoever read our output has gone; nothing is left to say.
+    /// The output was closed (broken pipe), so nothing more is printed.
     ReaderGone,
 }
 
@@ -64,7 +64,7 @@ impl Failure {
         Self::Told { exit, message: message.into(), hints: Vec::new() }
     }
 
-    /// The same failure with one more line on what to do.
+    /// Adds a hint on what to do.
     #[must_use]
     pub fn hint(mut self, line: impl Into<String>) -> Self {
         if let Self::Told { hints, .. } = &mut self {
@@ -83,7 +83,7 @@ impl fmt::Display for Failure {
     }
 }
 
-/// Only output is written through `?`: a broken pipe is no fault of anybody's, anything else is.
+/// `?` is only used on I/O errors from writing output. A broken pipe isn't an error, but anything else is.
 impl From<std::io::Error> for Failure {
     fn from(error: std::io::Error) -> Self {
         if error.kind() == std::io::ErrorKind::BrokenPipe {

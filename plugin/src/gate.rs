@@ -1,10 +1,11 @@
-//! The way of a browser to the agent's pages: a port of this machine alone, that adds to each request who asks.
+//! A loopback-only reverse proxy from a browser to the agent's dashboard, which adds the user's credentials to each
+//! request.
 //!
-//! The agent takes proofs that no browser has, and that none shall get: they stay in this process. So whoever is let in here
-//! acts with the user's rights, and only the user's browser may be. What it has to know is a secret in the path of every page:
-//! nothing is sent along by itself, as a cookie would be, so no other page can make the browser ask for anything, and no
-//! server on another port of this machine is told. Other users see the arguments of programs: a browser is started with an
-//! address that works once and leads to the secret one. Names that somebody lets point to this machine are refused.
+//! The credentials stay in this process and never reach the browser. Any client that is let in acts with the user's
+//! permissions, so only the user's browser may be. It authenticates with a secret in the path of every page. Unlike a
+//! cookie, that isn't sent automatically, so other sites can't forge requests, and servers on other local ports never
+//! see it. Other users can see process arguments, so the browser is started with a one-time URL that redirects to the
+//! secret one. Other host names that resolve to this machine (DNS rebinding) are refused.
 
 use std::convert::Infallible;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -31,32 +32,33 @@ use crate::client::Live;
 use crate::cluster::causes;
 use crate::exit::{Exit, Failure, Outcome};
 
-/// Where the agent has its pages.
+/// The path of the agent's dashboard.
 const PAGES: &str = "/dashboard";
 
-/// The longest form that is passed on, in bytes.
+/// The maximum size of a forwarded form, in bytes.
 const FORM_LIMIT: usize = 64 << 10;
 
-/// What a browser says of who made it ask: nobody but the user, or one of these pages.
+/// The header in which a browser reports who initiated a request. It must be the user, or one of these pages.
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
-/// The way of one browser to one agent.
+/// A reverse proxy from one browser to one agent.
 pub struct Gate<'a> {
     live: &'a Live<'a>,
     listener: TcpListener,
     port: u16,
     secret: String,
-    /// What leads to the secret address, once.
+    /// The one-time token that redirects to the secret URL.
     once: Mutex<Option<String>>,
-    /// The connection to the agent, and who asks; none before the first question and after one that failed.
+    /// The channel to the agent, and the user's credentials. `None` before the first request; replaced after a failed
+    /// one.
     agent: Mutex<Option<(Channel, HeaderMap)>>,
 }
 
 impl<'a> Gate<'a> {
-    /// A way to `live` from this port; 0 for any that is free.
+    /// Starts listening on `port`, or on any free port for 0, to proxy to `live`.
     ///
     /// # Errors
-    /// When the port is taken, or the agent can't be reached or has no pages.
+    /// When the port is taken, or the agent can't be reached or has no dashboard.
     pub async fn open(live: &'a Live<'a>, port: u16) -> Result<Self, Failure> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
         let taken = |error| {
@@ -82,23 +84,23 @@ impl<'a> Gate<'a> {
         format!("http://127.0.0.1:{}/{}/", self.port, self.secret)
     }
 
-    /// An address that leads to the first page, and works once.
+    /// A one-time URL that redirects to the first page.
     #[must_use]
     pub fn address_for_once(&self) -> String {
         let once = self.once.lock().map(|once| once.clone()).ok().flatten().unwrap_or_default();
         format!("http://127.0.0.1:{}/{once}", self.port)
     }
 
-    /// Lets the browser in until the process ends.
+    /// Serves the browser until the process ends.
     ///
     /// # Errors
-    /// Never: a connection that fails is the browser's own.
+    /// Never: failed connections are ignored.
     pub async fn keep(&self) -> Outcome {
         let connections = futures::stream::unfold((), |()| async { Some((self.listener.accept().await, ())) });
         let serve = |accepted: std::io::Result<(TcpStream, SocketAddr)>| async move {
             let Ok((stream, _)) = accepted else { return };
             let service = service_fn(|request| async move { Ok::<_, Infallible>(self.answer(request).await) });
-            // One that breaks off is the browser's own matter.
+            // A dropped connection is for the browser to handle.
             let _ = http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;
         };
         connections.for_each_concurrent(None, serve).await;
@@ -142,7 +144,7 @@ impl<'a> Gate<'a> {
         }
     }
 
-    /// Asks the agent for a page, by a new connection where the last one has ended or what it knows of the user has.
+    /// Requests a page from the agent, reconnecting if the last connection has closed or its credentials have expired.
     async fn ask(&self, head: &Parts, form: &[u8]) -> Result<Response<Body>, Failure> {
         let known = self.agent.lock().ok().and_then(|known| known.clone());
         if let Some((channel, identity)) = known
@@ -162,7 +164,7 @@ impl<'a> Gate<'a> {
     }
 }
 
-/// What the agent is asked: of what the browser sent the page and the form alone, and who asks.
+/// The request to the agent: only the browser's method, URI and form, plus the user's credentials.
 fn question(head: &Parts, identity: &HeaderMap, form: &[u8]) -> Result<Request<Body>, Failure> {
     let body = Body::new(Full::new(form.to_vec().into()));
     let mut question = Request::builder().method(&head.method).uri(&head.uri).body(body).map_err(unsent)?;
@@ -177,24 +179,24 @@ fn unsent(error: hyper::http::Error) -> Failure {
     Failure::new(Exit::Undetermined, format!("the page can't be asked for: {error}"))
 }
 
-/// Whether a browser was told to come here by an address of this machine, and not by a name that somebody else made one.
+/// Whether `Host` is a loopback name, rather than another name that resolves to this machine (DNS rebinding).
 fn is_of_this_machine(headers: &HeaderMap) -> bool {
     let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
     ["127.0.0.1", "localhost"].contains(&name)
 }
 
-/// Whether it was the user or one of these pages that made a browser ask. Some don't say.
+/// Whether the user or one of these pages initiated the request. Browsers that omit the header are let through.
 fn is_own(headers: &HeaderMap) -> bool {
     headers.get(SEC_FETCH_SITE).is_none_or(|site| site == "none" || site == "same-origin")
 }
 
-/// Whether two secrets are the same, which takes as long whatever they have in common.
+/// Compares two secrets in constant time.
 fn is_same(secret: &str, given: &str) -> bool {
     secret.len() == given.len() && secret.bytes().zip(given.bytes()).fold(0, |all, (a, b)| all | (a ^ b)) == 0
 }
 
-/// Something nobody can guess.
+/// A random token.
 fn secret() -> Result<String, Failure> {
     let mut bytes = [0; 18];
     let filled = ring::default_provider().secure_random.fill(&mut bytes);
@@ -202,7 +204,7 @@ fn secret() -> Result<String, Failure> {
     Ok(URL_SAFE_NO_PAD.encode(bytes))
 }
 
-/// An answer of our own.
+/// A plain-text response from this proxy itself.
 fn told(status: StatusCode, words: &str) -> Response<Body> {
     let mut answer = Response::new(Body::new(Full::new(format!("{words}\n").into())));
     *answer.status_mut() = status;

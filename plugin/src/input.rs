@@ -1,4 +1,4 @@
-//! Input files: what `-f` names, read whole, with the place kept so that faults can name file and line.
+//! Input files: reads what `-f` names in full, keeping the names so that errors can give file and line.
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -16,11 +16,11 @@ const LIMIT: u64 = 512 << 20;
 /// A file that was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SourceFile {
-    /// How messages call it.
+    /// Its name in messages.
     pub name: String,
-    /// Where it is; stdin is nowhere.
+    /// Its path; `None` for stdin.
     pub path: Option<PathBuf>,
-    /// What it holds.
+    /// Its contents.
     pub text: String,
 }
 
@@ -36,10 +36,10 @@ impl<'a> Reader<'a> {
         Self { stdin, stdin_used: false }
     }
 
-    /// Everything `paths` name: files in the order given, those of a folder by path.
+    /// Reads all `paths`: files in the order given, and those in a folder sorted by path.
     ///
     /// # Errors
-    /// When something can't be read, holds no text, or a folder holds no manifests.
+    /// When a file can't be read or isn't text, or a folder holds no manifests.
     pub fn all(&mut self, paths: &[PathBuf]) -> Result<Vec<SourceFile>, Failure> {
         let mut files = Vec::new();
         for path in paths {
@@ -95,8 +95,8 @@ fn read(name: String, source: impl Read) -> Result<SourceFile, Failure> {
     }
 }
 
-/// The manifests in `folder` and below, by path, without hidden ones: editors put their own beside the files people write.
-/// Links to folders are not followed, so there are no circles.
+/// The manifests in `folder` and below, sorted by path. Hidden files are skipped, since editors create them. Symlinks
+/// to folders aren't followed, which avoids cycles.
 fn manifests_below(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
     let mut found = Vec::new();
     let mut open = vec![folder.to_path_buf()];
@@ -119,7 +119,7 @@ fn manifests_below(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
     Ok(found)
 }
 
-/// What kept a file from being read, without the operating system's numbers.
+/// Why a file can't be read, without the OS error number.
 fn in_words(error: &std::io::Error) -> String {
     match error.kind() {
         std::io::ErrorKind::NotFound => "there is no such file or folder".to_owned(),

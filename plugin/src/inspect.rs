@@ -1,4 +1,4 @@
-//! What the agent is asked about its proxies. Every answer comes from here, whichever command wants it.
+//! The client of the agent's API for inspecting proxies, shared by all commands.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -24,10 +24,10 @@ use crate::exit::Failure;
 type Client = InspectClient<Service>;
 
 impl Live<'_> {
-    /// Hands what proxies have counted to `each`, every so often until that breaks off: of `target`, or of all there is.
+    /// Passes a traffic sample for `target`, or for everything, to `each` at the interval `every`, until `each` breaks.
     ///
     /// # Errors
-    /// When it can't be reached, takes too long, refuses, or answers in a version we don't know; and what `each` fails with.
+    /// When the agent is unreachable, times out, refuses, or responds in an unknown version, or when `each` fails.
     pub fn traffic(
         &self,
         target: Option<&Target>,
@@ -40,10 +40,10 @@ impl Live<'_> {
         self.follow(question, Some(every), |answer| each(document(&answer.sample)?))
     }
 
-    /// Asks it for the resources that proxies have or are served.
+    /// Gets the resources that proxies have loaded or are served.
     ///
     /// # Errors
-    /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
+    /// When the agent is unreachable, times out, refuses, or responds in an unknown version.
     pub fn resources(&self, request: ResourcesRequest) -> Result<ResourceList, Failure> {
         if let Some(recorded) = self.recorded() {
             return recorded.resources(&request);
@@ -52,10 +52,10 @@ impl Live<'_> {
         document(&answer.into_inner().list)
     }
 
-    /// Asks it for what proxies were started with: by proxy, and those that gave no answer.
+    /// Gets the bootstraps by proxy, and the proxies that didn't respond.
     ///
     /// # Errors
-    /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
+    /// When the agent is unreachable, times out, refuses, or responds in an unknown version.
     pub fn bootstraps(&self, request: BootstrapRequest) -> Result<(BTreeMap<String, Value>, Vec<Silent>), Failure> {
         if let Some(recorded) = self.recorded() {
             return Ok((recorded.bootstraps(&request)?, Vec::new()));
@@ -67,10 +67,10 @@ impl Live<'_> {
         Ok((read.collect::<Result<_, Failure>>()?, unknown.collect()))
     }
 
-    /// Asks it for the intermediate representation of a Gateway's fleet, or of all.
+    /// Gets the IR of a Gateway's fleet, or of all fleets.
     ///
     /// # Errors
-    /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
+    /// When the agent is unreachable, times out, refuses, or responds in an unknown version.
     pub fn representation(&self, request: RepresentationRequest) -> Result<Value, Failure> {
         if let Some(recorded) = self.recorded() {
             return recorded.representation(&request);
@@ -79,10 +79,10 @@ impl Live<'_> {
         document(&answer.into_inner().representation)
     }
 
-    /// Hands what proxies log, or where that is, to `each` until it breaks off.
+    /// Passes proxy log lines, or the pods to read them from, to `each` until it breaks.
     ///
     /// # Errors
-    /// When it can't be reached, takes too long or refuses; and what `each` fails with.
+    /// When the agent is unreachable, times out or refuses, or when `each` fails.
     pub fn logs(
         &self,
         request: LogsRequest,
@@ -92,10 +92,10 @@ impl Live<'_> {
         self.follow(question, None, |answer| answer.what.map_or(Ok(ControlFlow::Continue(())), &mut each))
     }
 
-    /// Asks it how much proxies log, after it has changed that where the request says so.
+    /// Gets the proxies' log levels, after changing them if the request says so.
     ///
     /// # Errors
-    /// When it can't be reached, takes too long, refuses, or answers in a version we don't know.
+    /// When the agent is unreachable, times out, refuses, or responds in an unknown version.
     pub fn log_levels(&self, request: LogLevelsRequest) -> Result<LogLevelList, Failure> {
         if let Some(recorded) = self.recorded().filter(|_| request.levels.is_empty() && !request.reset) {
             return recorded.log_levels(&request);
@@ -104,7 +104,7 @@ impl Live<'_> {
         document(&answer.into_inner().list)
     }
 
-    /// Connects, asks once, and waits for at most the time the user gives.
+    /// Connects and makes one call, within `--request-timeout`.
     fn inspect<T, F, A>(&self, question: F) -> Result<T, Failure>
     where
         F: FnOnce(Client) -> A,
@@ -116,8 +116,8 @@ impl Live<'_> {
         }))
     }
 
-    /// Hands answers that come one after the other to `each`, until they end or that breaks off. Each has the time the user
-    /// gives after the `pause` before it; without one it may take as long as it likes.
+    /// Passes streamed responses to `each`, until the stream ends or `each` breaks. Each response times out after
+    /// `pause` plus `--request-timeout`, or never if `pause` is `None`.
     fn follow<T, F, A>(
         &self,
         question: F,

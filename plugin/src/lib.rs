@@ -56,7 +56,7 @@ pub fn run(
     }
 }
 
-/// Prints what the argument parser has to say: help and version on stdout, mistakes on stderr.
+/// Prints the argument parser's output: help and version on stdout, usage errors on stderr.
 fn tell_usage(told: &clap::Error, environment: &Environment, out: &mut dyn Write, err: &mut dyn Write) -> Exit {
     let rendered = told.render();
     let text = if Style::resolve(args::Color::Auto, environment).color {
@@ -64,7 +64,7 @@ fn tell_usage(told: &clap::Error, environment: &Environment, out: &mut dyn Write
     } else {
         rendered.to_string()
     };
-    // A stream that is gone leaves nobody to tell.
+    // Write errors are ignored, since there is nowhere left to report them.
     if told.use_stderr() {
         let _ = err.write_all(text.as_bytes());
         Exit::Usage

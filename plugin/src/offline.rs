@@ -1,4 +1,4 @@
-//! Answers from files alone: decoding, translation, and what could not be read.
+//! Offline mode: decodes and translates files without an agent, and reports what could not be read.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -21,37 +21,37 @@ use crate::exit::{Exit, Failure};
 use crate::input::{Reader, SourceFile};
 use crate::render::printer::Printer;
 
-/// What files came to.
+/// The result of translating files.
 pub struct Offline {
-    /// What they were translated with.
+    /// The configuration used for translation.
     pub configuration: Configuration,
-    /// What translation made of them.
+    /// The translation result.
     pub outcome: Outcome,
-    /// Where objects stand, and what could not be read.
+    /// The file locations of objects, and what could not be read.
     pub sources: Sources,
     /// The files themselves.
     pub files: Vec<SourceFile>,
 }
 
 impl Offline {
-    /// How a command ends that otherwise ends with `exit`: a file that is broken in part has been told on stderr, and
-    /// what the rest of it says may not be the whole truth.
+    /// The final exit code: `exit`, or `BadInput` if part of a file was invalid. That was reported on stderr, and the
+    /// result may be incomplete.
     #[must_use]
     pub fn exit(&self, exit: Exit) -> Exit {
         if self.sources.faults.is_empty() { exit } else { Exit::BadInput }
     }
 }
 
-/// Reads and translates `files`. What is wrong with parts of them goes to stderr and is part of the answer.
+/// Reads and translates `files`. Errors in parts of them go to stderr, and are also returned.
 ///
 /// # Errors
-/// When a file can't be read, the configuration is wrong, or no object could be read at all.
+/// When a file can't be read, the configuration is invalid, or no object could be read at all.
 pub fn translate(files: &Files, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Result<Offline, Failure> {
     let read = read(files, reader, printer)?;
     translate_read(files, read, reader, printer)
 }
 
-/// The same for `files` that were `read` already.
+/// Translates `files` that were already `read`.
 ///
 /// # Errors
 /// When the file of `--externals` can't be read.
@@ -80,13 +80,13 @@ pub fn translate_read(
     Ok(Offline { configuration, outcome, sources, files })
 }
 
-/// Files that were read, and nothing was made of yet.
+/// Files that were read but not yet translated.
 pub struct Read {
     /// The files.
     pub files: Vec<SourceFile>,
     /// The objects in them.
     pub objects: Objects,
-    /// The configuration that is named, or that lies among them.
+    /// The configuration from `--config`, or else from among the files.
     pub configuration: Configuration,
 }
 
@@ -103,7 +103,7 @@ pub fn read(files: &Files, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         Some(named) => named,
         None => found_configuration(configurations, printer)?,
     };
-    // Answers are those that an agent would give.
+    // Translate as an agent would.
     configuration.settings.strict = true;
     Ok(Read { files, objects, configuration })
 }
@@ -111,15 +111,15 @@ pub fn read(files: &Files, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
 /// A configuration file, and what it means for translation.
 #[derive(Clone, Debug, Default)]
 pub struct Configuration {
-    /// What it says.
+    /// The parsed file.
     pub file: Arc<EnvoyGateway>,
-    /// The settings it stands for.
+    /// The translation settings derived from it.
     pub settings: Config,
 }
 
 impl Configuration {
-    /// What rendering a fleet's objects needs to know. No control plane runs here, so the shutdown manager's image is
-    /// Envoy Gateway's where the configuration names none.
+    /// The settings for rendering a fleet's objects. No control plane runs here, so the shutdown manager's image
+    /// defaults to Envoy Gateway's.
     #[must_use]
     pub fn infra(&self) -> infra::settings::Settings {
         let Self { file, settings } = self;
@@ -133,17 +133,17 @@ impl Configuration {
     }
 }
 
-/// What the time is, as a running agent would ask.
+/// The current time, as a running agent would use it.
 #[must_use]
 pub fn now() -> Option<Timestamp> {
     let seconds = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs();
     Timestamp::from_unix_seconds(i64::try_from(seconds).ok()?)
 }
 
-/// What the configuration file `path` says.
+/// Reads the configuration file `path`.
 ///
 /// # Errors
-/// When the file can't be read or is wrong.
+/// When the file can't be read or is invalid.
 pub fn named_configuration(
     path: &Path,
     reader: &mut Reader<'_>,
@@ -153,16 +153,16 @@ pub fn named_configuration(
     configuration(decode::config(&name, &text), printer)
 }
 
-/// What the text of a configuration file says that is called `name`.
+/// Parses `text` as the configuration file called `name`.
 ///
 /// # Errors
-/// When it is wrong.
+/// When it is invalid.
 pub fn configuration_in(name: &str, text: &str) -> Result<Configuration, Failure> {
     let DecodedConfig { config, .. } = decode::config(name, text).map_err(|findings| in_files(&findings))?;
     Ok(Configuration { settings: Config::new(&config), file: Arc::new(config) })
 }
 
-/// What the configuration among the manifests says, or the defaults where there is none.
+/// The configuration found among the manifests, or the defaults if there is none.
 fn found_configuration(mut found: Configurations, printer: &mut Printer<'_>) -> Result<Configuration, Failure> {
     if let [(first, _), (second, _), ..] = found.as_slice() {
         let message = format!("{second}: this is a second EnvoyGateway, the first is at {first}; one agent has one");
@@ -173,10 +173,10 @@ fn found_configuration(mut found: Configurations, printer: &mut Printer<'_>) -> 
     found.pop().map_or_else(|| Ok(Configuration::default()), |(_, read)| configuration(read, printer))
 }
 
-/// What decoding made of a configuration.
+/// The result of decoding a configuration.
 type ReadConfig = Result<DecodedConfig, Vec<Finding>>;
 
-/// The settings a configuration stands for. What nobody understands in it is told.
+/// Derives the settings from a decoded configuration, and prints its warnings.
 fn configuration(read: ReadConfig, printer: &mut Printer<'_>) -> Result<Configuration, Failure> {
     match read {
         Ok(DecodedConfig { config, extras, warnings }) => {
@@ -194,19 +194,19 @@ fn configuration(read: ReadConfig, printer: &mut Printer<'_>) -> Result<Configur
     }
 }
 
-/// What stands in files.
+/// The objects in files.
 pub struct Objects {
-    /// Every object, in order. Where one stands in several places, the last one counts, as it would when they are applied in turn.
+    /// Every object, in order. Of duplicates the last one wins, as when they are applied in turn.
     pub found: Vec<DecodedObject>,
-    /// Where they stand, and what could not be read.
+    /// Their file locations, and what could not be read.
     pub sources: Sources,
 }
 
 /// Configurations of the control plane, with their `file:line`.
 type Configurations = Vec<(String, ReadConfig)>;
 
-/// Every object in `files`, and the configurations beside them. The configuration is `named`, or one of those; it says which kinds
-/// extension servers know.
+/// Every object in `files`, and the configurations among them. The extension server kinds come from `named`, or else
+/// from those configurations.
 fn objects(
     files: &[SourceFile],
     as_stored: bool,
@@ -252,7 +252,7 @@ fn objects(
     Ok((Objects { found, sources }, configurations))
 }
 
-/// A failure that tells what is wrong with files, the first few of it.
+/// A failure that lists the first few errors in the files.
 fn in_files(findings: &[Finding]) -> Failure {
     const SHOWN: usize = 5;
     let Some((first, rest)) = findings.split_first() else {

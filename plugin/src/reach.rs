@@ -1,10 +1,10 @@
-//! How to reach the agent of a cluster with nothing but a kubeconfig: a tunnel through the API server, and TLS inside it
-//! that ends in the agent.
+//! Connects to a cluster's agent with only a kubeconfig: a tunnel through the API server, carrying TLS that terminates
+//! in the agent.
 //!
-//! The tunnel goes through the API server's proxy of the agent's Service, which everybody may use who may ask at all,
-//! or where that isn't possible through a forwarded port of its pod. Inside, the agent proves itself with a certificate
-//! of the authority in the ConfigMap [`AUTHORITY`]; only then is it told who asks: by the client certificate of the
-//! kubeconfig, whose key stays here, or by its token.
+//! The tunnel uses the API server's proxy for the agent's Service, which is open to every user who may query the agent,
+//! and falls back to a port-forward to its pod. The agent's certificate is verified against the CA in the ConfigMap
+//! [`AUTHORITY`]. Only then does the user authenticate: with the kubeconfig's client certificate, whose key stays here,
+//! or with its token.
 
 use std::sync::Arc;
 
@@ -39,21 +39,21 @@ const PORT: (&str, u16) = ("api", 19010);
 const PROTOCOL: &str = "gateway-agent";
 /// The pods of the agent.
 const PODS: &str = "control-plane=envoy-gateway";
-/// The ConfigMap with the agent's authority, and its key.
+/// The ConfigMap with the agent's CA certificate, and the data key it is under.
 const AUTHORITY: (&str, &str) = (AUTHORITY_CONFIG_MAP, AUTHORITY_KEY);
 
-/// Bytes in both directions.
+/// A bidirectional byte stream.
 pub trait Bidirectional: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Bidirectional for S {}
 
-/// A connection that ends in the agent.
+/// A TLS connection that terminates in the agent.
 pub type Tunnel = TlsStream<Box<dyn Bidirectional>>;
 
-/// A tunnel to the agent in `namespace`, and what has to go with each question so that it knows who asks.
+/// A tunnel to the agent in `namespace`, and the metadata that identifies the caller in each request.
 ///
 /// # Errors
-/// When there is no agent, it can't be reached, or what answers isn't the agent.
+/// When there is no agent, it can't be reached, or the peer isn't the agent.
 pub async fn open(cluster: &Cluster, namespace: &str) -> Result<(Tunnel, MetadataMap), Failure> {
     let authority = authority(cluster, namespace).await?;
     let stream = match by_proxy(cluster, namespace).await {
@@ -68,7 +68,7 @@ pub async fn open(cluster: &Cluster, namespace: &str) -> Result<(Tunnel, Metadat
     Ok((tunnel, identity))
 }
 
-/// The authority that signed the agent's certificate.
+/// The CA that signed the agent's certificate.
 async fn authority(cluster: &Cluster, namespace: &str) -> Result<String, Failure> {
     let maps: Api<ConfigMap> = Api::namespaced(cluster.client.clone(), namespace);
     let what = format!("read the ConfigMap {} in namespace {namespace}", AUTHORITY.0);
@@ -84,7 +84,8 @@ async fn authority(cluster: &Cluster, namespace: &str) -> Result<String, Failure
             .hint("install it: kubectl gateway install")
             .hint("or say in which namespace it is: --control-plane-namespace NAMESPACE")
             .hint("or ask files instead, without any agent: -f manifests/")),
-        // Whoever may not act as somebody else hears that; it isn't the agent's doing.
+        // With impersonation, the refusal may be of the impersonation itself, so the hint about the agent's Role is
+        // left out.
         Err(error @ kube::Error::Api(_)) if cluster.config.auth_info.impersonate.is_none() => {
             Err(ask_for_rights(refused(&what, &error), namespace))
         }
@@ -159,7 +160,7 @@ fn client_certificate(config: &Config) -> Result<Option<Arc<dyn ResolvesClientCe
     Ok(Some(made.client_auth_cert_resolver).filter(|resolver| resolver.has_certs()))
 }
 
-/// What says who asks: the token, where no certificate does, and whom the user acts as.
+/// The caller's identity: the token, unless there is a client certificate, and the impersonation headers.
 async fn identity(config: &Config, has_certificate: bool) -> Result<MetadataMap, Failure> {
     let mut metadata = MetadataMap::new();
     let unreadable = |what: &str| Failure::new(Exit::BadInput, format!("{what} can't be sent: it is not plain text"));
@@ -179,7 +180,7 @@ async fn identity(config: &Config, has_certificate: bool) -> Result<MetadataMap,
     Ok(metadata)
 }
 
-/// The token the kubeconfig gives, from wherever it takes it: itself, a file, an exec plugin.
+/// The kubeconfig's bearer token, whether inline, from a file or from an exec plugin.
 async fn authorization(config: &Config) -> Result<Option<HeaderValue>, Failure> {
     let failed =
         |why: String| Failure::new(Exit::Undetermined, format!("the kubeconfig's user can't be authenticated: {why}"));
@@ -193,7 +194,7 @@ async fn authorization(config: &Config) -> Result<Option<HeaderValue>, Failure> 
     Ok(header.filter(|header| header.to_str().is_ok_and(|header| header.starts_with("Bearer "))))
 }
 
-/// TLS to the agent, which has to prove itself first.
+/// Starts TLS to the agent, whose certificate is verified first.
 async fn encrypt(
     stream: Box<dyn Bidirectional>,
     authority: &str,

@@ -1,4 +1,4 @@
-//! What translation needs to know of the EnvoyGateway configuration and of where it runs.
+//! The settings that translation needs, from the EnvoyGateway configuration and the runtime environment.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -10,13 +10,13 @@ use crate::api::envoy_gateway::{EnvoyGateway, RuntimeFlag};
 use crate::api::envoy_proxy::EnvoyProxySpec;
 use crate::extension_server::ExtensionServer;
 
-/// The namespace a control plane is installed in unless something else is said.
+/// The default namespace of the control plane.
 pub const DEFAULT_CONTROLLER_NAMESPACE: &str = "envoy-gateway-system";
 
 /// The DNS domain of most clusters.
 pub const DEFAULT_DNS_DOMAIN: &str = "cluster.local";
 
-/// The port at which the agent serves proxies Wasm modules.
+/// The port on which the agent serves Wasm modules to proxies.
 pub const MODULE_PORT: u16 = 18002;
 
 /// The settings of one control plane. They don't change while it runs: a new configuration starts from empty caches.
@@ -38,7 +38,7 @@ pub struct Config {
     pub lua_enabled: bool,
     /// Secrets may be references to an SDS server.
     pub sds_secret_ref_enabled: bool,
-    /// How proxies ask the global rate limit service, if one is configured.
+    /// How proxies call the global rate limit service, if one is configured.
     pub rate_limit_service: Option<RateLimitService>,
     /// One secret for each object that uses the system's trust store, instead of one for all.
     pub per_resource_system_ca_secret: bool,
@@ -46,28 +46,29 @@ pub struct Config {
     pub xds_name_scheme_v2: bool,
     /// The proxies run on this host, beside the control plane.
     pub running_on_host: bool,
-    /// What comes of it goes to proxies that have something already, so that no change may leave a moment in which a
-    /// route isn't guarded.
+    /// The result is sent to proxies that already have a configuration, so no update may leave a route unprotected even
+    /// briefly.
     pub serving: bool,
-    /// What Envoy refuses is a fault of whoever wrote it, where Envoy Gateway hands it on and everybody on the port or the fleet has to
-    /// do without their newest configuration; and what it leaves open is closed. Off where results are compared with its own.
+    /// Configuration that Envoy would reject is a fault of the object it comes from; Envoy Gateway passes it on, which
+    /// blocks updates for the whole port or fleet. Also fails closed where Envoy Gateway fails open. Off when results
+    /// are compared with Envoy Gateway's.
     pub strict: bool,
-    /// Where proxies get Wasm modules in plain text; none where a service of the cluster has them.
+    /// Where proxies fetch Wasm modules over plain HTTP; `None` if a Service in the cluster serves them.
     pub module_server: Option<SocketAddr>,
-    /// Somebody else runs the proxies.
+    /// The proxies are managed by a remote infrastructure provider.
     pub infra_remotely_managed: bool,
-    /// The extension servers, in the order in which they are asked.
+    /// The extension servers, in the order they are called.
     pub extension_servers: Arc<[ExtensionServer]>,
-    /// What every EnvoyProxy starts from.
+    /// The defaults for every EnvoyProxy.
     pub default_envoy_proxy: Option<Arc<EnvoyProxySpec>>,
 }
 
-/// How proxies ask the global rate limit service.
+/// How proxies call the global rate limit service.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RateLimitService {
-    /// How long they wait for an answer; none is Envoy's own time.
+    /// The timeout of a call; `None` is Envoy's default.
     pub timeout: Option<Duration>,
-    /// Whether requests are refused while it doesn't answer.
+    /// Whether requests are rejected while the service doesn't respond.
     pub fail_closed: bool,
 }
 
@@ -79,7 +80,7 @@ impl Default for Config {
 }
 
 impl Config {
-    /// The settings `file` stands for, in the default namespace and DNS domain.
+    /// The settings from `file`, with the default namespace and DNS domain.
     #[must_use]
     pub fn new(file: &EnvoyGateway) -> Self {
         let apis = file.extension_apis.clone().unwrap_or_default();
@@ -108,7 +109,7 @@ impl Config {
         }
     }
 
-    /// The kinds that only extension servers know, each once.
+    /// The kinds registered by extension servers, without duplicates.
     #[must_use]
     pub fn extension_kinds(&self) -> Vec<GroupVersionKind> {
         let servers = self.extension_servers.iter();

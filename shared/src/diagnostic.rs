@@ -1,4 +1,4 @@
-//! Broken input as a value: where it is, which reason it has in a status, and what to do about it.
+//! Faults in input as values: the field path, the status reason, and how to fix them.
 
 use std::fmt;
 
@@ -35,14 +35,14 @@ impl FieldPath {
         Self::default()
     }
 
-    /// This path, seen from inside the field `name`.
+    /// This path, prefixed with the field `name`.
     #[must_use]
     pub fn within(mut self, name: impl Into<String>) -> Self {
         self.segments.push(Segment::Field(name.into()));
         self
     }
 
-    /// This path, seen from inside element `index` of the list `name`.
+    /// This path, prefixed with element `index` of the list `name`.
     #[must_use]
     pub fn within_item(mut self, name: impl Into<String>, index: usize) -> Self {
         self.segments.push(Segment::Index(index));
@@ -77,35 +77,35 @@ pub struct Diagnostic {
     pub path: FieldPath,
     /// The reason a status condition carries for it (CamelCase, part of the compatibility surface).
     pub reason: &'static str,
-    /// What is wrong and what to do, in words.
+    /// A message on what is wrong and how to fix it.
     pub message: String,
-    /// What to change, where that isn't the field that `path` names but an object it leads to.
+    /// The referenced object to fix, if the fault isn't in the field at `path` itself.
     pub origin: Option<Box<Origin>>,
-    /// What mends it, where whoever found it knows.
+    /// The fix, if known.
     pub remedy: Option<Box<Remedy>>,
 }
 
-/// What mends a fault.
+/// How to fix a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Remedy {
-    /// The field is to hold this, which was probably meant.
+    /// Set the field to this value, which was probably meant.
     Instead(Value),
     /// A ReferenceGrant has to permit the reference that the field is part of.
     Grant,
-    /// This has to be switched on in the configuration of the control plane.
+    /// This option has to be enabled in the control plane's configuration.
     SwitchOn(&'static str),
-    /// Somebody outside has to be asked, and wasn't yet: nobody can tell whether anything is wrong.
+    /// External data hasn't been fetched yet, so it is unknown whether anything is wrong.
     Ask,
 }
 
-/// An object that others refer to, and its field at fault.
+/// A referenced object and its field at fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Origin {
     /// The kind, as manifests write it.
     pub kind: &'static str,
-    /// Which one.
+    /// Its namespace and name.
     pub key: ObjectKey,
-    /// The field; the root where it is the object as a whole.
+    /// The field; the root for the object as a whole.
     pub path: FieldPath,
 }
 
@@ -116,27 +116,27 @@ impl Diagnostic {
         Self { path, reason, message: message.into(), origin: None, remedy: None }
     }
 
-    /// The same fault, which lies in the field at `path` of another object. One that is known to lie elsewhere stays there.
+    /// Sets the fault's origin to the field at `path` of another object, unless it already has an origin.
     #[must_use]
     pub fn lies_in(mut self, kind: &'static str, key: &ObjectKey, path: FieldPath) -> Self {
         self.origin.get_or_insert_with(|| Box::new(Origin { kind, key: key.clone(), path }));
         self
     }
 
-    /// The same fault, and what mends it.
+    /// Attaches a fix to the fault.
     #[must_use]
     pub fn mended_by(mut self, remedy: Remedy) -> Self {
         self.remedy = Some(Box::new(remedy));
         self
     }
 
-    /// Whether it is no more than a question that is still open.
+    /// Whether it only means that external data hasn't been fetched yet.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.remedy.as_deref() == Some(&Remedy::Ask)
     }
 
-    /// The same fault, and what its field was probably to hold, if that is plain.
+    /// Attaches the value that was probably meant for the field, if there is one.
     #[must_use]
     pub fn meaning(self, value: Option<impl Into<Value>>) -> Self {
         match value {
@@ -145,14 +145,14 @@ impl Diagnostic {
         }
     }
 
-    /// The same fault, seen from inside the field `name`.
+    /// Prefixes the fault's path with the field `name`.
     #[must_use]
     pub fn within(mut self, name: impl Into<String>) -> Self {
         self.path = self.path.within(name);
         self
     }
 
-    /// The same fault, seen from inside element `index` of the list `name`.
+    /// Prefixes the fault's path with element `index` of the list `name`.
     #[must_use]
     pub fn within_item(mut self, name: impl Into<String>, index: usize) -> Self {
         self.path = self.path.within_item(name, index);

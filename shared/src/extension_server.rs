@@ -1,4 +1,5 @@
-//! What extension servers are asked, and what they answered: the core hands questions out as values and takes answers in.
+//! Requests to extension servers and their responses. The core makes no calls: it returns requests as values and takes
+//! responses as input.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,43 +9,43 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::api::envoy_gateway::extension::{ExtensionManager, GroupVersionKind, XdsTranslatorHook as Hook};
 
-/// What a server is called that has no name in the configuration.
+/// The name of a server that has none in the configuration.
 const NAMELESS: &str = "extension";
 
-/// An extension server, as far as translation has to know it.
+/// The settings of an extension server that translation needs.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ExtensionServer {
     /// Its name in the configuration.
     pub name: Arc<str>,
-    /// The kinds it knows as filters of routes.
+    /// The kinds it handles as route filters.
     pub filters: Vec<GroupVersionKind>,
-    /// The kinds it knows as backends.
+    /// The kinds it handles as backends.
     pub backends: Vec<GroupVersionKind>,
-    /// The kinds it knows as policies.
+    /// The kinds it handles as policies.
     pub policies: Vec<GroupVersionKind>,
-    /// What it wants to see when it is made.
+    /// The post hooks it is called for.
     pub hooks: Vec<Hook>,
-    /// What it gets of everything, when it wants to see that.
+    /// The resource types it receives in the `Translation` hook.
     pub everything: Everything,
     /// Whether proxies are served without its changes while it fails.
     pub fail_open: bool,
 }
 
 impl ExtensionServer {
-    /// Whether it knows objects of a kind as what rules refer to: as filters, or as backends.
+    /// Whether it handles a kind as a route filter or a backend.
     #[must_use]
     pub fn is_referred_to(&self, group: &str, kind: &str) -> bool {
         self.filters.iter().chain(&self.backends).any(|known| known.group == group && known.kind == kind)
     }
 
-    /// Whether it knows objects of a kind as policies.
+    /// Whether it handles a kind as a policy.
     #[must_use]
     pub fn has_policies(&self, (group, kind): (&str, &str)) -> bool {
         self.policies.iter().any(|known| known.group == group && known.kind == kind)
     }
 }
 
-/// What a server gets with the hook `Translation`.
+/// The resource types a server receives in the `Translation` hook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Everything {
     /// All clusters.
@@ -79,25 +80,25 @@ impl From<&ExtensionManager> for ExtensionServer {
     }
 }
 
-/// One question to one server.
+/// One request to one server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Question {
     /// The name of the server.
     pub server: Arc<str>,
-    /// What it is about.
+    /// The hook that is called.
     pub hook: Hook,
-    /// The object or resource it is about, for people.
+    /// The object or resource it is about, for messages.
     pub about: Arc<str>,
     /// The encoded request.
     pub request: Bytes,
 }
 
-/// What a question is known by: equal questions have the same, so that none is asked twice.
+/// The hash of a request. Equal requests have the same ID, so none is sent twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct QuestionId(u128);
 
 impl Question {
-    /// What it is known by.
+    /// Its ID.
     #[must_use]
     pub fn id(&self) -> QuestionId {
         let Self { server, hook, about: _, request } = self;
@@ -111,7 +112,7 @@ impl Question {
     }
 }
 
-/// Questions, each once.
+/// Requests by ID.
 pub type Questions = BTreeMap<QuestionId, Arc<Question>>;
 
 /// The method of the server's gRPC API that is called for `hook`.
@@ -127,19 +128,19 @@ pub const fn method(hook: Hook) -> &'static str {
     }
 }
 
-/// What came of a question.
+/// The result of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
     /// The encoded response.
     Given(Bytes),
-    /// There is none, and this is why.
+    /// The call failed.
     Failed {
-        /// The reason, in words.
+        /// The error message.
         error: String,
     },
 }
 
-/// All answers there are.
+/// Results by request ID.
 pub type Answers = BTreeMap<QuestionId, Arc<Answer>>;
 
 #[cfg(test)]

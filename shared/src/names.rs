@@ -2,10 +2,10 @@
 
 use ring::digest::{SHA256, digest};
 
-/// The Secret beside the agent whose key signs the cookies of OpenID Connect.
+/// The Secret in the agent's namespace whose key signs OIDC cookies.
 pub const OIDC_HMAC_SECRET: &str = "envoy-oidc-hmac";
 
-/// The Secret beside the agent with the certificate that proxies show the control plane.
+/// The Secret in the agent's namespace with the client certificate that proxies present to the control plane.
 pub const PROXY_SECRET: &str = "envoy";
 
 /// The SDS name of the system's trust store, which all clusters share.
@@ -23,20 +23,20 @@ pub const ENVOY_VERSION: &str = "1.39.0";
 
 /// The folder of a standalone agent's files, in its user's home directory.
 pub const HOST_STATE: &str = ".local/state/envoy-gateway";
-/// The socket in that folder where it answers `kubectl gateway`.
+/// The socket in that folder on which it serves the API for `kubectl gateway`.
 pub const HOST_API_SOCKET: &str = "sockets/api.sock";
 
-/// The label and value of what a fleet's objects are part of.
+/// The component label of a fleet's objects.
 pub const FLEET_COMPONENT: (&str, &str) = ("app.kubernetes.io/component", "proxy");
-/// The label and value of who makes a fleet's objects.
+/// The managed-by label of a fleet's objects.
 pub const FLEET_MANAGED_BY: (&str, &str) = ("app.kubernetes.io/managed-by", "envoy-gateway");
-/// The label and value of what a fleet's objects run.
+/// The application name label of a fleet's objects.
 pub const FLEET_APP: (&str, &str) = ("app.kubernetes.io/name", "envoy");
-/// The labels every fleet's objects have; objects of ours that are no fleet's have others.
+/// The labels on the objects of every fleet; our other objects have different ones.
 pub const FLEET_LABELS: [(&str, &str); 3] = [FLEET_COMPONENT, FLEET_MANAGED_BY, FLEET_APP];
 
-/// What the objects of the fleet `name` are called in the control plane's namespace, as Envoy Gateway calls them:
-/// the name, at most 48 characters of it, and eight digits of its hash.
+/// The name of the objects of the fleet `name` in the control plane's namespace, as in Envoy Gateway: at most 48
+/// characters of the name, and eight digits of its hash.
 #[must_use]
 pub fn fleet_object(name: &str) -> String {
     format!("envoy-{}", hashed(name, 48))

@@ -1,4 +1,4 @@
-//! The whole way from inputs to snapshots, as one call.
+//! The whole pipeline, from inputs to xDS snapshots, as one call.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,21 +13,21 @@ use crate::resources::Resources;
 use crate::xds;
 use crate::xds::table::Table;
 
-/// Everything one translation gave. Consumers read it and never speak to each other.
+/// The result of one pipeline run. Consumers only read it and don't depend on each other.
 #[derive(Clone, Debug, Default)]
 pub struct Outcome {
-    /// What it was made from.
+    /// The input objects.
     pub resources: Resources,
-    /// What it was made with.
+    /// The configuration used.
     pub config: Config,
     /// The decisions and the IR.
     pub translation: Translation,
-    /// What each fleet is served, by IR key.
+    /// The snapshot of each fleet, by IR key.
     pub snapshots: BTreeMap<Arc<str>, Snapshot>,
 }
 
 impl Outcome {
-    /// What came of the intermediate representations on their way to proxies.
+    /// The results of translating the IR to xDS: patch results and rejected route rules.
     #[must_use]
     pub fn served(&self) -> Served {
         let problems = self.snapshots.values().flat_map(|snapshot| snapshot.problems.iter());
@@ -36,34 +36,34 @@ impl Outcome {
         Served { patched: self.patched().cloned().collect(), refused: refused.collect() }
     }
 
-    /// What came of patches of what fleets are served.
+    /// The results of the xDS patches of all fleets.
     pub fn patched(&self) -> impl Iterator<Item = &ir::patch::Patched> {
         self.snapshots.values().flat_map(|snapshot| snapshot.patched.iter())
     }
 }
 
-/// What one fleet is served.
+/// The xDS resources served to one fleet.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
     /// The resources.
     pub table: Arc<Table>,
     /// Parts of the IR that could not be made into resources and were left out; everything else is in the table.
     pub problems: Arc<[xds::Problem]>,
-    /// What came of patches of the resources.
+    /// The results of the patches applied to the resources.
     pub patched: Arc<[ir::patch::Patched]>,
-    /// Why this is still the table of an earlier translation, where it is.
+    /// Set if this is still the table of an earlier translation, with the reason.
     pub held_back: Option<HeldBack>,
-    /// Which change of an object it is made without, since proxies refuse it, and why.
+    /// The object change that is left out because proxies reject it, and why.
     pub without: Option<Arc<str>>,
-    /// What extension servers are asked about this table and, where it isn't the latest, about the one to come.
+    /// The extension server requests for this table and, if it isn't the latest, for the next one.
     pub questions: Arc<Questions>,
-    /// What they haven't answered yet. Until they have this is the table before or, where there was none, one without their
-    /// changes, which isn't to be served.
+    /// The extension server requests that are still pending. Until they are answered, `table` is the previous table or,
+    /// if there was none, one without the servers' changes, which must not be served.
     pub open: Arc<[Arc<Question>]>,
 }
 
 impl Snapshot {
-    /// Why this isn't what objects ask for now, where it isn't.
+    /// Why this snapshot doesn't reflect the current objects, if it doesn't.
     #[must_use]
     pub fn why_older(&self) -> Option<String> {
         let faults = |held: &HeldBack| held.faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
@@ -71,21 +71,21 @@ impl Snapshot {
     }
 }
 
-/// Why a fleet is still served what an earlier translation gave ("conditions green, data plane old").
+/// Why a fleet is still served the result of an earlier translation ("conditions green, data plane old").
 #[derive(Clone, Debug, PartialEq)]
 pub struct HeldBack {
     /// What is wrong with the newer IR.
     pub faults: Vec<Diagnostic>,
 }
 
-/// What is kept between runs, for one [`Config`].
+/// The state kept between runs, for one [`Config`].
 #[derive(Clone, Debug, Default)]
 pub struct Cache {
     translation: translate::Cache,
     fleets: BTreeMap<Arc<str>, FleetCache>,
 }
 
-/// What is kept for one fleet.
+/// The cached state of one fleet.
 #[derive(Clone, Debug)]
 struct FleetCache {
     ir: Arc<ir::xds::Xds>,
@@ -94,15 +94,15 @@ struct FleetCache {
     extensions: Extensions,
 }
 
-/// What is kept of a fleet that extension servers are asked about.
+/// The extension server state of one fleet.
 #[derive(Clone, Debug, Default)]
 struct Extensions {
-    /// What they are asked about now. What is newer waits until they are through with it: otherwise a stream of changes would
-    /// be faster than they are, and nothing would ever be served.
+    /// The draft that the servers are processing. Newer IR waits until they finish: otherwise a stream of changes could
+    /// outpace them, and nothing would ever be served.
     draft: Option<xds::Draft>,
-    /// Whether they have said all there is to say about it.
+    /// Whether all requests for the draft have been answered.
     is_settled: bool,
-    /// What they were asked about the table that is served; none before the first one.
+    /// The requests for the table being served; `None` before the first table.
     served: Option<Questions>,
     judged: xds::Judged,
     answers: Arc<Answers>,
@@ -121,7 +121,7 @@ pub fn run(resources: &Resources, config: &Config, cache: &mut Cache) -> Outcome
     Outcome { resources: resources.clone(), config: config.clone(), translation, snapshots }
 }
 
-/// Brings the snapshot of one fleet up to date with its IR and with what extension servers say.
+/// Updates the snapshot of one fleet from its IR and the extension servers' responses.
 fn update_snapshot(
     key: &Arc<str>,
     ir: &Arc<ir::xds::Xds>,
@@ -161,7 +161,7 @@ impl FleetCache {
         Self { ir: Arc::default(), xds: xds::Cache::default(), snapshot, extensions: Extensions::default() }
     }
 
-    /// Has others change the draft, and takes what they make of it for what is served, if all of them have had their say.
+    /// Applies extension server hooks and patches to the draft, and serves the result once every server has answered.
     fn finish(&mut self, options: &xds::Options, answers: &Arc<Answers>) {
         let Self { snapshot, extensions, .. } = self;
         let Some(draft) = &extensions.draft else { return };

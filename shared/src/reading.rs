@@ -1,7 +1,7 @@
-//! From a tree of JSON to a type, with the way to the field that doesn't fit.
+//! Deserializes a JSON value into a type, reporting the path of the field that doesn't fit.
 //!
-//! Every type is read by this reader alone: serde makes the code that reads a type once for each reader it is used with, and
-//! there are hundreds of types.
+//! Every type uses only this deserializer: serde's code for a type is instantiated once per deserializer, and there are
+//! hundreds of types.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -11,40 +11,40 @@ use serde::de::{DeserializeOwned, DeserializeSeed, Deserializer, Expected, MapAc
 use serde::forward_to_deserialize_any;
 use serde_json::{Map, Value};
 
-/// One step into a tree.
+/// One segment of a field path.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// To a field of a mapping.
+    /// A field of a mapping.
     Field(String),
-    /// To an item of a list.
+    /// An item of a list.
     Item(usize),
 }
 
-/// Why a tree can't be read as a type.
+/// A deserialization error.
 #[derive(Debug)]
 pub struct Misfit(Box<Inner>);
 
 #[derive(Debug)]
 struct Inner {
     message: String,
-    /// The way to the field; none until somebody knew where it happened.
+    /// The path of the field; `None` until a caller that knows it sets it.
     steps: Option<Vec<Step>>,
 }
 
 impl Misfit {
-    /// What is wrong, in serde's words.
+    /// serde's error message.
     #[must_use]
     pub fn message(&self) -> &str {
         &self.0.message
     }
 
-    /// The way to the field that is wrong.
+    /// The path of the invalid field.
     #[must_use]
     pub fn steps(&self) -> &[Step] {
         self.0.steps.as_deref().unwrap_or_default()
     }
 
-    /// The same as text, such as `spec.rules[1].matches[0]`; empty for the tree as a whole.
+    /// The path as text, such as `spec.rules[1].matches[0]`; empty for the root.
     #[must_use]
     pub fn path(&self) -> String {
         path(self.steps())
@@ -83,7 +83,7 @@ impl serde::de::Error for Misfit {
     }
 }
 
-/// The way to a field as text.
+/// Formats a field path.
 #[must_use]
 pub fn path(steps: &[Step]) -> String {
     steps.iter().fold(String::new(), |path, step| match step {
@@ -93,22 +93,22 @@ pub fn path(steps: &[Step]) -> String {
     })
 }
 
-/// Reads a `T`. Fields it doesn't have are passed over.
+/// Deserializes a `T`, ignoring unknown fields.
 ///
 /// # Errors
-/// When a field is missing or holds what its type can't.
+/// When a field is missing or has a value that doesn't fit its type.
 pub fn read<T: DeserializeOwned>(value: &Value) -> Result<T, Misfit> {
     T::deserialize(Tree { value, place: Place::Root, unknown: None })
 }
 
-/// Reads a `T`, and notes the ways to fields it doesn't have.
+/// Deserializes a `T`, and also returns the paths of unknown fields.
 pub(crate) fn read_noting<T: DeserializeOwned>(value: &Value) -> (Result<T, Misfit>, Vec<Vec<Step>>) {
     let unknown = RefCell::default();
     let result = T::deserialize(Tree { value, place: Place::Root, unknown: Some(&unknown) });
     (result, unknown.into_inner())
 }
 
-/// Where a value stands: written out only when there is something to say about it.
+/// The location of a value, turned into a path only when it is reported.
 #[derive(Clone, Copy)]
 enum Place<'p> {
     Root,
@@ -129,7 +129,7 @@ impl Place<'_> {
     }
 }
 
-/// Where unknown fields are noted.
+/// Collects the paths of unknown fields.
 type Unknown<'p> = Option<&'p RefCell<Vec<Vec<Step>>>>;
 
 /// A value that is being read.
@@ -159,7 +159,7 @@ impl Tree<'_, '_> {
     }
 }
 
-/// A type that knows what it wants is given that alone: code for everything else would be made for each type.
+/// Typed methods call only the matching visitor method, so that the others aren't instantiated for every type.
 impl<'de> Deserializer<'de> for Tree<'de, '_> {
     type Error = Misfit;
 
@@ -231,7 +231,7 @@ impl<'de> Deserializer<'de> for Tree<'de, '_> {
         let Self { value, place, unknown } = self;
         match value {
             Value::Array(items) => visitor.visit_seq(Items { items: items.iter(), next: 0, place: &place, unknown }),
-            // What programs in Go write for a list without items.
+            // Go programs write `null` for an empty list.
             Value::Null => visitor.visit_seq(Items { items: [].iter(), next: 0, place: &place, unknown }),
             _ => Err(self.unfit(&visitor)),
         }

@@ -1,4 +1,4 @@
-//! What may leave a cluster: objects and texts without keys, tokens and passwords.
+//! Redacts keys, tokens and passwords from objects and texts before they leave a cluster.
 
 use std::sync::LazyLock;
 
@@ -10,19 +10,19 @@ use crate::api::kinds::ObjectKind;
 use crate::gatewayapi::secrets::redacted::redacted;
 use crate::resources::decode;
 
-/// What stands for something secret.
+/// The placeholder for a redacted value.
 pub const REDACTED: &str = "redacted";
 
-/// The annotation in which kubectl keeps a whole manifest once more.
+/// The annotation in which kubectl keeps a copy of the whole manifest.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
-/// Words in names of headers, variables and fields whose values are nobody's business.
+/// Substrings that mark the name of a header, variable or field as sensitive.
 const SECRET: [&str; 8] = ["authorization", "cookie", "token", "secret", "password", "passwd", "api-key", "apikey"];
 
-/// Fields whose values are that, wherever they stand.
+/// Fields that are always sensitive, wherever they appear.
 const TELLING: [&str; 4] = ["password", "token", "apiKey", "api_key"];
 
-/// Fields that hold the value beside a name, or what it is compared with.
+/// Fields that hold the value, or the value to match, beside a name.
 const VALUES: [&str; 6] = ["value", "values", "exact", "prefix", "suffix", "safeRegex"];
 
 /// Fields of the IR and of Envoy's messages that are filled from Secrets.
@@ -39,13 +39,13 @@ const FROM_SECRETS: [&str; 10] = [
     "users",
 ];
 
-/// Members of a JSON web key that are private, and the one of a shared key.
+/// The private members of a JSON web key, and `k` of a symmetric key.
 const PRIVATE_JWK: [&str; 7] = ["d", "p", "q", "dp", "dq", "qi", "k"];
 
-/// Takes out of an object of `kind`, a whole manifest, what is secret in it and what an API server keeps for itself.
+/// Removes secrets and server-managed metadata from the manifest of an object of `kind`.
 pub fn object(kind: ObjectKind, manifest: &mut Value) {
     if kind == ObjectKind::Secret {
-        // What can't be read isn't shown.
+        // A Secret that can't be decoded is dropped.
         *manifest = match decode::object(kind, manifest) {
             Ok(AnyObject::Secret(secret)) => AnyObject::from(redacted(&secret)).manifest().unwrap_or_default(),
             _ => Value::Null,
@@ -61,13 +61,13 @@ pub fn object(kind: ObjectKind, manifest: &mut Value) {
     cover(manifest);
 }
 
-/// Takes what came from Secrets out of an IR or a resource of Envoy's, as JSON.
+/// Redacts data from Secrets in the JSON of an IR or an Envoy resource.
 pub fn translated(document: &mut Value) {
     match document {
         Value::Object(fields) => {
             fields.shift_remove(LAST_APPLIED);
             for (name, value) in fields {
-                // As Envoy says it, and as an IR may have it.
+                // Envoy's own placeholder, which an IR may also contain.
                 if FROM_SECRETS.contains(&name.as_str()) { blank(value, "[redacted]") } else { translated(value) }
             }
         }
@@ -77,7 +77,7 @@ pub fn translated(document: &mut Value) {
     }
 }
 
-/// Puts `word` in the place of every text.
+/// Replaces every string with `word`.
 fn blank(value: &mut Value, word: &str) {
     match value {
         Value::Object(fields) => fields.values_mut().for_each(|field| blank(field, word)),
@@ -87,11 +87,11 @@ fn blank(value: &mut Value, word: &str) {
     }
 }
 
-/// Covers the values of everything that has a telling name, and secrets in texts.
+/// Redacts values that have a sensitive name, and secrets inside strings.
 pub fn cover(value: &mut Value) {
     match value {
         Value::Object(fields) => {
-            // Manifests call it the name, Envoy's messages the key.
+            // Manifests use `name`, Envoy's messages `key`.
             let has_value = fields.keys().any(|field| VALUES.contains(&field.as_str()));
             let is_secret =
                 has_value && ["name", "key"].iter().filter_map(|field| fields.get(*field)?.as_str()).any(is_secret);
@@ -123,7 +123,7 @@ pub fn text(text: &str) -> String {
         let all = keys.get_mut("keys").and_then(Value::as_array_mut).into_iter().flatten();
         for key in all.filter_map(Value::as_object_mut) {
             for (name, value) in key.iter_mut().filter(|(name, _)| PRIVATE_JWK.contains(&name.as_str())) {
-                // Letters that are no secret, and still a number in this form.
+                // "redacted" in base64url, so that the key still parses.
                 *value = if name == "k" { "cmVkYWN0ZWQ".into() } else { Value::Null };
             }
             key.retain(|_, value| !value.is_null());
@@ -143,8 +143,8 @@ pub fn text(text: &str) -> String {
     covered
 }
 
-/// The same for what a proxy logs, and without queries of URLs. What it logs at the levels `debug` and `trace`, and what it dumps
-/// when it crashes, is left out: whole requests stand there.
+/// Redacts a proxy's log like any text, and also URL queries. `debug` and `trace` lines and crash dumps are dropped,
+/// because they contain whole requests.
 #[must_use]
 pub fn proxy_log(log: &str) -> String {
     let (mut covered, mut is_verbose) = (String::new(), false);
@@ -162,7 +162,7 @@ pub fn proxy_log(log: &str) -> String {
     text(&covered)
 }
 
-/// Covers queries, and fields with telling names, in a line of an access log.
+/// Redacts queries and fields with sensitive names in an access log entry.
 fn cover_request(value: &mut Value) {
     match value {
         Value::Object(fields) => {
@@ -176,7 +176,8 @@ fn cover_request(value: &mut Value) {
     }
 }
 
-/// [`text`] in place. Most values are names and numbers, and all that is taken out has a blank, a quotation mark or an `@`.
+/// [`text`] in place. Skips most values, such as names and numbers: everything it redacts contains a space, a `"` or an
+/// `@`.
 fn cover_text(value: &mut String) {
     if value.bytes().any(|byte| matches!(byte, b' ' | b'"' | b'@')) {
         *value = text(value);
@@ -184,8 +185,8 @@ fn cover_text(value: &mut String) {
 }
 
 fn of_line(line: &str) -> String {
-    // A match of a route in our words, `header x-api-key VALUE`, and a field in YAML. Both may stand in a text of JSON.
-    // Nothing tells where the value of a match ends, so the rest of that text goes with it.
+    // Matches a route match as we print it, `header x-api-key VALUE`, and a YAML field. Both may be inside a JSON
+    // string. The value of a match has no end marker, so the rest of that string is redacted too.
     static NAMED: LazyLock<Option<Regex>> = LazyLock::new(|| {
         let (names, fields) = (SECRET.join("|").replace('-', "[-_]"), TELLING.join("|"));
         let of_match = format!(r"((?:header|query|cookie) (?i-u:[\w-]*(?:{names})[\w-]*) )");
@@ -196,13 +197,13 @@ fn of_line(line: &str) -> String {
         rest.find(|sign: char| !(sign.is_ascii_alphanumeric() || "-._~+/=".contains(sign)))
     });
     behind(&line, "://", |rest| {
-        // `user:password@host`: what is before the host belongs to somebody.
+        // The credentials in `user:password@host`.
         let end = rest.find(['/', ' ', '"', '\'', '?', '#']).unwrap_or(rest.len());
         Some(rest.get(..end)?.rfind('@').unwrap_or(0))
     })
 }
 
-/// `line` with something else for what stands behind each `mark`, as far as `length` says.
+/// Redacts the text after each `mark` in `line`; `length` returns how much.
 fn behind(line: &str, mark: &str, length: impl Fn(&str) -> Option<usize>) -> String {
     let mut parts = line.split(mark);
     let mut covered = parts.next().unwrap_or_default().to_owned();

@@ -1,11 +1,11 @@
-//! Strategic merge patches: a JSON merge that knows which lists are merged item by item, and by which key.
+//! Strategic merge patches: a JSON merge in which some lists are merged item by item, by a merge key.
 //!
-//! The rules are those of `k8s.io/apimachinery/pkg/util/strategicpatch`; which list has which key is said by the
-//! `patchStrategy` and `patchMergeKey` tags of the Kubernetes types, held here as data.
+//! The rules are those of `k8s.io/apimachinery/pkg/util/strategicpatch`. The merge keys come from the `patchStrategy`
+//! and `patchMergeKey` tags of the Kubernetes types, and are copied here as data.
 
 use serde_json::{Map, Value};
 
-/// What is known of an object's fields; a field that isn't named is merged if it's an object, replaced if it's a list.
+/// The merge rules of an object's fields. A field without a rule is merged if it's an object, replaced if it's a list.
 #[derive(Debug)]
 pub struct Shape(&'static [(&'static str, Field)]);
 
@@ -14,13 +14,13 @@ pub struct Shape(&'static [(&'static str, Field)]);
 enum Field {
     /// An object whose fields have rules of their own.
     Object(&'static Shape),
-    /// A list whose items are told apart by a key.
+    /// A list whose items are matched by a merge key.
     Items(&'static str, &'static Shape),
-    /// A list of plain values; what is new is added.
+    /// A list of scalars; new values are added.
     Set,
     /// Replaced as a whole, although it's an object.
     Replace,
-    /// A patch for something else: directives and nulls stay in it. Two of them are merged as JSON.
+    /// An embedded patch, which keeps its directives and nulls. Two of them are combined by a JSON merge.
     Patch,
 }
 
@@ -59,7 +59,7 @@ pub static DISRUPTION_BUDGET: Shape =
     Shape(&[("metadata", Field::Object(&METADATA)), ("spec", Field::Object(&BUDGET_SPEC))]);
 
 static PATCH: Shape = Shape(&[("value", Field::Patch)]);
-/// What is said of one object of a fleet: each kind has some of these.
+/// The settings of one object of a fleet; each kind has some of these fields.
 static FLEET_OBJECT: Shape = Shape(&[
     ("container", Field::Object(&CONTAINER)),
     ("initContainers", Field::Items("name", &CONTAINER)),
@@ -101,7 +101,7 @@ impl Shape {
 /// Merges `patch` into `object`.
 ///
 /// # Errors
-/// In words, where a directive isn't known or an item lacks its key.
+/// A message, when a directive is unknown or an item lacks its merge key.
 pub fn merge(object: &mut Map<String, Value>, patch: &Map<String, Value>, shape: &Shape) -> Result<(), String> {
     match patch.get(DIRECTIVE).map(Value::as_str) {
         None | Some(Some("merge")) => {}
@@ -146,7 +146,7 @@ fn merge_field(
         return Ok(());
     }
     if patch.is_object() && matches!(rule, Some(Field::Object(_))) && !object.get(name).is_some_and(Value::is_object) {
-        // What is in it has rules of its own, also where there was nothing before.
+        // Its fields have their own rules, which apply even if the object didn't exist before.
         object.insert(name.to_owned(), Value::Object(Map::new()));
     }
     match (object.get_mut(name), patch, rule) {
@@ -188,7 +188,7 @@ fn merge_items(
     order: Option<&Vec<Value>>,
 ) -> Result<(), String> {
     let directive = |item: &Value| item.get(DIRECTIVE).and_then(Value::as_str).map(str::to_owned);
-    // An item that is nothing but this directive speaks of the whole list.
+    // An item with only this directive applies to the whole list.
     if patch.iter().any(|item| directive(item).as_deref() == Some("replace")) {
         let kept = patch.iter().filter(|item| directive(item).as_deref() != Some("replace"));
         *current = kept.map(fresh).collect();
@@ -238,7 +238,7 @@ fn arrange(merged: &mut Vec<Value>, before: &[Value], patch: &[Value], same: imp
     }
 }
 
-/// What a patch brings that wasn't there: without nulls and directives.
+/// A new value from a patch, without nulls and directives.
 fn fresh(value: &Value) -> Value {
     match value {
         Value::Object(fields) => Value::Object(plain(fields).collect()),

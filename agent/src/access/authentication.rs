@@ -1,5 +1,5 @@
-//! Who a caller is, proven in one of the two ways the API server itself knows its users by: a client certificate, whose
-//! key never leaves its owner, or a token, which the API server is asked about.
+//! Authenticates callers the way the API server does: by client certificate, whose key never leaves its owner, or by
+//! bearer token, checked with a TokenReview.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,31 +17,31 @@ use super::caller::Caller;
 use super::rights::{Right, Rights};
 use crate::tls::connection::Peer;
 
-/// Where our own token is: what an agent proves to others that it is one.
+/// The path of our service account token, with which an agent authenticates to other agents.
 pub const TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 
-/// How long an answer about a token counts.
+/// How long a TokenReview result is cached.
 const REMEMBERED: Duration = Duration::from_secs(10);
 
-/// The most answers that are kept; beyond it the API server is asked each time.
+/// The maximum number of cached results. When the cache is full, other tokens are reviewed on every request.
 const REMEMBERED_AT_MOST: usize = 1024;
 
-/// How long the API server may take.
+/// The timeout of a TokenReview.
 const REVIEW_LIMIT: Duration = Duration::from_secs(5);
 
-/// The group of everybody who is known.
+/// The group of all authenticated users.
 const AUTHENTICATED: &str = "system:authenticated";
 
-/// The group of nobody in particular.
+/// The group of anonymous users.
 const UNAUTHENTICATED: &str = "system:unauthenticated";
 
-/// What the user name of a service account begins with.
+/// The user name prefix of service accounts.
 const ACCOUNT: &str = "system:serviceaccount:";
 
-/// The header with the user a caller acts as, and the one with each of its groups, as the API server calls them.
+/// The API server's impersonation headers: the user, and one per group.
 const IMPERSONATE: (&str, &str) = ("impersonate-user", "impersonate-group");
 
-/// Finds out who calls.
+/// Authenticates callers.
 #[derive(Clone)]
 pub struct Callers {
     client: Client,
@@ -55,16 +55,16 @@ impl std::fmt::Debug for Callers {
 }
 
 impl Callers {
-    /// Asks the API server of `client` about tokens.
+    /// Reviews tokens with the API server of `client`.
     #[must_use]
     pub fn new(client: Client) -> Self {
         Self { client, remembered: Arc::default() }
     }
 
-    /// Who sent a request, and as whom they act.
+    /// The user who sent a request, or the user they impersonate.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` when nothing proves it, `PERMISSION_DENIED` when they may not act as that.
+    /// `UNAUTHENTICATED` without valid credentials, `PERMISSION_DENIED` when the impersonation isn't allowed.
     pub async fn identify(
         &self,
         metadata: &MetadataMap,
@@ -114,7 +114,7 @@ impl Callers {
         Ok(caller)
     }
 
-    /// Who we are ourselves; `None` where we have no account, or the API server can't be asked.
+    /// The agent's own identity; `None` without a service account token, or when the TokenReview fails.
     pub async fn ourselves(&self) -> Option<Caller> {
         let token = tokio::fs::read_to_string(TOKEN).await.ok()?;
         self.by_token(token.trim()).await.ok()
@@ -126,7 +126,7 @@ impl Callers {
     }
 }
 
-/// Who the API server says a token belongs to.
+/// The user that a TokenReview returned.
 fn reviewed(status: Option<TokenReviewStatus>) -> Result<Caller, String> {
     let TokenReviewStatus { authenticated, error, user, audiences: _ } = status.unwrap_or_default();
     if let Some(error) = error.filter(|error| !error.is_empty()) {
@@ -144,7 +144,7 @@ fn reviewed(status: Option<TokenReviewStatus>) -> Result<Caller, String> {
     }
 }
 
-/// Who a certificate is made out to, as the API server reads it: the common name is the user, organizations are groups.
+/// The user of a client certificate, as the API server reads it: the common name is the user, organizations are groups.
 fn by_certificate(certificate: &CertificateDer<'_>) -> Result<Caller, String> {
     let (_, parsed) = X509Certificate::from_der(certificate)
         .map_err(|error| format!("your client certificate can't be read: {error}"))?;
@@ -164,7 +164,8 @@ fn token(metadata: &MetadataMap) -> Option<&str> {
     (scheme.eq_ignore_ascii_case("bearer") && !token.trim().is_empty()).then(|| token.trim())
 }
 
-/// As whom a caller acts, and the rights that needs; as the API server does it for `kubectl --as`.
+/// The user that a caller impersonates, and the permissions that requires. Follows the API server's rules for `kubectl
+/// --as`.
 fn acts_as(metadata: &MetadataMap) -> Result<Option<(Caller, Vec<Right>)>, Status> {
     let unreadable = || Status::invalid_argument("the user or group to act as is not plain text");
     let read = |header: &str| {

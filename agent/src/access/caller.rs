@@ -1,14 +1,14 @@
-//! One who asks, as the API server knows them.
+//! The Kubernetes identity of an API caller.
 
-/// Somebody the API server knows.
+/// An authenticated Kubernetes user.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Caller {
     /// The user name.
     pub user: String,
-    /// What tells them from an earlier user of that name; may be empty.
+    /// Distinguishes this user from an earlier one of the same name; may be empty.
     pub uid: String,
     /// The groups.
     pub groups: Vec<String>,
-    /// What else is known of them, for authorizers that want it.
+    /// Extra attributes for authorizers.
     pub extra: Vec<(String, Vec<String>)>,
 }

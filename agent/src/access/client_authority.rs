@@ -1,4 +1,4 @@
-//! The authority whose client certificates the API server takes: published for those who extend it.
+//! The API server's client CA, which it publishes for extension API servers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,16 +10,16 @@ use tokio_util::sync::CancellationToken;
 
 use crate::tls::material::{Peers, certificates};
 
-/// Where the API server publishes it.
+/// The namespace and name of the ConfigMap with the CA.
 const CONFIG_MAP: (&str, &str) = ("kube-system", "extension-apiserver-authentication");
 
-/// Under which key.
+/// The CA's key in the ConfigMap.
 const KEY: &str = "client-ca-file";
 
-/// How often it is looked at.
+/// The poll interval.
 const LOOK_EVERY: Duration = Duration::from_mins(1);
 
-/// Follows the authority until `stop`. Nobody's certificate is asked for before it is known, or where we may not know it.
+/// Polls the CA until `stop`. No client certificates are requested until it has been read, which RBAC may forbid.
 pub fn follow(
     client: Client,
     stop: CancellationToken,

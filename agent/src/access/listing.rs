@@ -1,5 +1,5 @@
-//! What of a list a visitor sees: what they may list or, asked for by name, get. That something is left out depends on
-//! their rights alone, so it says nothing about what there is.
+//! Filters lists by RBAC: a visitor sees the objects they may list, and those they requested by name and may get. The
+//! note about omitted objects depends only on their permissions, so it doesn't reveal what exists.
 
 use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
@@ -13,10 +13,10 @@ use tonic::Status;
 use super::Visitor;
 use super::rights::Right;
 
-/// Those of `objects`, which `filter` lets through, that `visitor` may read.
+/// The `objects` that `visitor` may read. All of them already match `filter`.
 ///
 /// # Errors
-/// `UNAVAILABLE` when the API server can't be asked.
+/// `UNAVAILABLE` when the access review fails.
 pub async fn readable(
     objects: Vec<(Kind, ObjectKey)>,
     filter: &Filter,
@@ -34,28 +34,27 @@ pub async fn readable(
     Ok(readable)
 }
 
-/// Whether an object that `filter` lets through is one `visitor` may list or, where it is asked for by name, get.
+/// Whether `visitor` may list an object that matches `filter`, or may get it if `filter` names it.
 async fn may_read(kind: Kind, namespace: &str, name: &str, filter: &Filter, visitor: &Visitor) -> Result<bool, Status> {
     let namespace = if kind.is_namespaced() { namespace } else { "" };
     visitor.may_see(&Right::get(kind, namespace, name), is_named(filter, kind, name)).await
 }
 
-/// Objects that a list may hold: those of a kind whose names begin with something. What only extension servers know is of one kind
-/// to us.
+/// A kind that a list may contain. All extension server kinds share one `Kind` and differ by name prefix.
 struct Listed {
     kind: Kind,
     prefix: String,
 }
 
 impl Listed {
-    /// Each kind of ours, and each of `extensions`.
+    /// The built-in kinds, then `extensions`.
     fn all(extensions: &[GroupVersionKind]) -> impl Iterator<Item = Self> {
         let ours = Kind::every().map(|kind| Self { kind, prefix: String::new() });
         let prefix = |known: &GroupVersionKind| format!("{}.{}/", known.kind, known.group);
         ours.chain(extensions.iter().map(move |known| Self { kind: EXTENSION, prefix: prefix(known) }))
     }
 
-    /// Whether a row with this kind may be one of these.
+    /// Whether a row of kind `kind` may be of this kind.
     fn is_called(&self, kind: &str) -> bool {
         let own = self.prefix.split_once('.').map_or(self.kind.kind(), |(kind, _)| kind);
         own == kind
@@ -67,11 +66,11 @@ impl Listed {
     }
 }
 
-/// Takes out of `list`, which answers `filter`, what `visitor` may not read, and says so. `extensions` are the kinds that only
-/// extension servers know.
+/// Removes the rows that `visitor` may not read from `list`, the result for `filter`, and adds a note about it.
+/// `extensions` are the extension server kinds.
 ///
 /// # Errors
-/// `UNAVAILABLE` when the API server can't be asked.
+/// `UNAVAILABLE` when the access review fails.
 pub async fn cut(
     list: &mut StatusList,
     filter: &Filter,
@@ -85,7 +84,7 @@ pub async fn cut(
     let mut kept = Vec::with_capacity(list.items.len());
     for row in std::mem::take(&mut list.items) {
         let Subject { kind, namespace, name, .. } = &row.object;
-        // Two servers may have kinds of one name: then the right to both is needed.
+        // Two extension servers may have kinds of the same name. Then permission for both is required.
         let mut may = None;
         for of in kinds.iter().filter(|of| of.is_called(kind)) {
             let name = format!("{}{name}", of.prefix);
@@ -100,10 +99,10 @@ pub async fn cut(
     Ok(())
 }
 
-/// What of an answer to `filter` may be missing since `visitor` may not read it: one sentence for each reason.
+/// Describes what the result for `filter` may omit because `visitor` may not read it: one sentence per reason.
 ///
 /// # Errors
-/// `UNAVAILABLE` when the API server can't be asked.
+/// `UNAVAILABLE` when the access review fails.
 pub async fn left_out(
     filter: &Filter,
     extensions: &[GroupVersionKind],
@@ -112,7 +111,7 @@ pub async fn left_out(
     if matches!(visitor, Visitor::Anybody { .. }) {
         return Ok(Vec::new());
     }
-    // Kinds that are missing for the same reason are told of together.
+    // Kinds that are omitted for the same reason share a sentence.
     let mut missing: Vec<(Vec<String>, String)> = Vec::new();
     for listed in Listed::all(extensions) {
         let Some((what, why)) = hidden(filter, &listed, visitor).await? else { continue };
@@ -128,7 +127,7 @@ fn is_named(filter: &Filter, kind: Kind, name: &str) -> bool {
     filter.objects.iter().any(|(of, named)| *of == kind && named.as_deref() == Some(name))
 }
 
-/// What of one kind may be missing, if anything, and why.
+/// Which objects of one kind may be omitted, if any, and why.
 async fn hidden(filter: &Filter, listed: &Listed, visitor: &Visitor) -> Result<Option<(String, String)>, Status> {
     let Listed { kind, prefix } = listed;
     let of_kind = filter.objects.iter().filter(|(of, _)| of == kind);

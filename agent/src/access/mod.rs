@@ -1,8 +1,8 @@
-//! Who asks, and whether they may have the answer.
+//! Authentication and authorization for the agent's API.
 //!
-//! [`authentication`] finds out who it is: by a client certificate of the cluster's authority, or by a token the API server knows.
-//! [`rights`] asks the API server whether they may read the object the question is about. Without proof there is no
-//! answer but the version.
+//! [`authentication`] identifies the caller by a client certificate from the cluster's CA, or by a token that the API
+//! server accepts. [`rights`] checks with the API server whether they may read the requested object. Unauthenticated
+//! callers only get the version.
 
 pub mod authentication;
 pub mod caller;
@@ -26,51 +26,51 @@ use self::authentication::Callers;
 use self::caller::Caller;
 use self::rights::{Right, Rights};
 
-/// Who may ask.
+/// The API's access control.
 #[derive(Clone, Debug)]
 pub enum Access {
-    /// Whoever reaches it.
+    /// No authentication.
     Open {
-        /// Whether that is our own user alone, who may see private keys.
+        /// Whether only the agent's own user can connect, and so may see private keys.
         keys: bool,
     },
-    /// Who proves to the cluster's API server to be somebody, and may read what the question is about.
+    /// Callers must authenticate as Kubernetes users and be allowed to read the requested objects.
     Checked {
-        /// Who they are.
+        /// Authentication.
         callers: Callers,
-        /// What they may.
+        /// Authorization.
         rights: Rights,
     },
 }
 
-/// One who asks.
+/// The sender of a request.
 #[derive(Clone, Debug)]
 pub enum Visitor {
-    /// Nobody is asked who they are.
+    /// Any caller, when authentication is off.
     Anybody {
         /// Whether they may see private keys.
         keys: bool,
     },
-    /// Somebody known.
+    /// An authenticated user.
     Known {
-        /// Who it is.
+        /// Their identity.
         caller: Caller,
-        /// What they may.
+        /// Checks their permissions.
         rights: Rights,
     },
 }
 
 impl Access {
-    /// Checks by the API server of `client`.
+    /// Authenticates and authorizes with the API server of `client`.
     #[must_use]
     pub fn checked(client: &Client) -> Self {
         Self::Checked { callers: Callers::new(client.clone()), rights: Rights::by_api_server(client.clone()) }
     }
 
-    /// Who sent a request.
+    /// The sender of a request.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` when that isn't proven, `PERMISSION_DENIED` when they act as somebody they may not act as.
+    /// `UNAUTHENTICATED` without valid credentials, `PERMISSION_DENIED` when an impersonation isn't allowed.
     pub async fn visitor(&self, metadata: &MetadataMap, extensions: &Extensions) -> Result<Visitor, Status> {
         match self {
             Self::Open { keys } => Ok(Visitor::Anybody { keys: *keys }),
@@ -81,7 +81,7 @@ impl Access {
         }
     }
 
-    /// Whether `visitor` is an agent of our own control plane: it has the account we have.
+    /// Whether `visitor` is an agent of this control plane, that is, uses our service account.
     pub async fn is_agent(&self, visitor: &Visitor) -> bool {
         match (self, visitor) {
             (Self::Open { .. }, _) => true,
@@ -97,7 +97,7 @@ impl Visitor {
     /// Whether they have `right`.
     ///
     /// # Errors
-    /// `UNAVAILABLE` when the API server can't be asked: then nobody may anything.
+    /// `UNAVAILABLE` when the access review fails (fails closed).
     pub async fn may(&self, right: &Right) -> Result<bool, Status> {
         match self {
             Self::Anybody { keys } => Ok(*keys || *right != Right::every_secret()),
@@ -105,30 +105,30 @@ impl Visitor {
         }
     }
 
-    /// Whether they may get the object that an answer names.
+    /// Whether they may get an object that a response names.
     ///
     /// # Errors
-    /// `UNAVAILABLE` when the API server can't be asked.
+    /// `UNAVAILABLE` when the access review fails.
     pub async fn may_get(&self, object: &Subject) -> Result<bool, Status> {
         let Some(kind) = ObjectKind::named(&object.kind) else { return Ok(false) };
         self.may(&Right::to("get", kind, &object.namespace, &object.name)).await
     }
 
-    /// Whether they may be told of an object that stands among others: they may list it or, where it `is_named` in their question,
-    /// `get` it.
+    /// Whether an object may appear in a list for them: they may list it, or their request names it (`is_named`) and
+    /// they may `get` it.
     ///
     /// # Errors
-    /// `UNAVAILABLE` when the API server can't be asked.
+    /// `UNAVAILABLE` when the access review fails.
     pub async fn may_see(&self, get: &Right, is_named: bool) -> Result<bool, Status> {
         Ok(self.may(&get.of_all("")).await?
             || (!get.namespace.is_empty() && self.may(&get.of_all(&get.namespace)).await?)
             || (is_named && self.may(get).await?))
     }
 
-    /// Refuses who doesn't have `right`.
+    /// Requires `right`.
     ///
     /// # Errors
-    /// `PERMISSION_DENIED` with who they are and what they lack.
+    /// `PERMISSION_DENIED`, naming the user and the missing permission.
     pub async fn needs(&self, right: &Right) -> Result<(), Status> {
         if self.may(right).await? {
             return Ok(());

@@ -1,4 +1,4 @@
-//! Which objects a caller's answer may name as advice: those they may list anyway.
+//! Limits the objects that a response's advice may name to those the caller may list.
 
 use std::collections::BTreeSet;
 
@@ -11,24 +11,24 @@ use tonic::Status;
 use super::Visitor;
 use super::rights::Right;
 
-/// What the answers to `questions` may name.
+/// The objects that the responses to `questions` may name.
 ///
 /// # Errors
-/// `UNAVAILABLE` when the API server can't be asked.
+/// `UNAVAILABLE` when the access review fails.
 pub async fn nameable(visitor: &Visitor, questions: &[Question]) -> Result<Nameable, Status> {
     if matches!(visitor, Visitor::Anybody { .. }) {
         return Ok(Nameable::Everything);
     }
-    // Of kinds that only extension servers know none is advised, since the right to one says nothing about the others. The answer
-    // names the Routes that refer to an object.
+    // Objects of extension server kinds are never suggested, because permission for one such kind doesn't cover the
+    // others. The response names the Routes that refer to the object instead.
     let kinds = questions.iter().map(|question| match question.kind {
         EXTENSION => Kind::Route(RouteKind::Grpc),
         kind => kind,
     });
-    // The answer about something that is used names who does.
+    // The response for a referenced object names the objects that refer to it.
     let is_used = questions.iter().any(|question| matches!(question.kind, Kind::Used(_)));
     let users = Kind::every().filter(|kind| is_used && *kind != EXTENSION);
-    // Any answer names the policies that count, and that about a policy the Routes that it counts for.
+    // Every response names the policies that apply, and the response for a policy names the Routes it applies to.
     let is_policy = questions.iter().any(|question| matches!(question.kind, Kind::Written(_)));
     let policies = Kind::all()
         .filter(|kind| matches!(kind, Kind::Written(_)) && *kind != EXTENSION || is_policy && kind.route().is_some());

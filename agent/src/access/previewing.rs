@@ -1,5 +1,5 @@
-//! Who may be told what would come of manifests: whoever may apply them learns it in any case. Of what others have they hear
-//! no more than they may read.
+//! Authorization for previews. A caller who may apply the manifests may preview them, since applying would reveal the
+//! same. Effects on other objects are only shown if the caller may read those.
 
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::preview::report::Preview;
@@ -9,10 +9,11 @@ use tonic::Status;
 use super::Visitor;
 use super::rights::Right;
 
-/// Refuses `visitor` who may not apply one of `objects`. Whether it is there already makes no difference, so nobody learns that.
+/// Requires that `visitor` may apply all `objects`. The check is the same for new and existing objects, so it doesn't
+/// reveal which exist.
 ///
 /// # Errors
-/// `PERMISSION_DENIED` with what they lack, `UNAVAILABLE` when the API server can't be asked.
+/// `PERMISSION_DENIED` with the missing permission, `UNAVAILABLE` when the access review fails.
 pub async fn may_apply(objects: &[AnyObject], visitor: &Visitor) -> Result<(), Status> {
     if matches!(visitor, Visitor::Anybody { .. }) {
         return Ok(());
@@ -27,10 +28,10 @@ pub async fn may_apply(objects: &[AnyObject], visitor: &Visitor) -> Result<(), S
     Ok(())
 }
 
-/// `preview` without what `visitor` may not read.
+/// Redacts from `preview` what `visitor` may not read.
 ///
 /// # Errors
-/// `UNAVAILABLE` when the API server can't be asked.
+/// `UNAVAILABLE` when the access review fails.
 pub async fn covered(mut preview: Preview, visitor: &Visitor) -> Result<Preview, Status> {
     if matches!(visitor, Visitor::Anybody { .. }) {
         return Ok(preview);
@@ -56,7 +57,7 @@ pub async fn covered(mut preview: Preview, visitor: &Visitor) -> Result<Preview,
         if let Some(route) = &change.made_from
             && !visitor.may_get(route).await?
         {
-            // It spells out what that Route matches. Whether it fares worse is still told.
+            // The request would reveal that Route's matches. Whether its result gets worse is still reported.
             change.made_from = None;
             change.request = Request::parse("GET", "http://of-somebody-else/", &[], None).map_err(Status::internal)?;
             for ending in [&mut change.before, &mut change.after] {
@@ -78,7 +79,7 @@ pub async fn covered(mut preview: Preview, visitor: &Visitor) -> Result<Preview,
             }
         }
     }
-    // Their names and content are those of everybody's objects.
+    // The names and content of xDS resources come from all users' objects.
     if !preview.resources.is_empty() && !visitor.may(&Right::every_secret()).await? {
         preview.resources.clear();
         preview.hidden.push("what proxies are sent: that takes the right to list secrets in all namespaces".to_owned());

@@ -1,4 +1,4 @@
-//! What a caller may read: the API server says, by a SubjectAccessReview, and its answer counts for a few seconds.
+//! Authorizes callers with SubjectAccessReviews, whose results are cached for a few seconds.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
@@ -20,16 +20,16 @@ use tonic::Status;
 
 use super::caller::Caller;
 
-/// How long an answer counts. A right that is taken away is gone after this time.
+/// How long a result is cached, and so how long a revoked permission can still work.
 const REMEMBERED: Duration = Duration::from_secs(5);
 
-/// The most answers that are kept; beyond it the API server is asked each time.
+/// The maximum number of cached results. When the cache is full, other permissions are reviewed on every request.
 const REMEMBERED_AT_MOST: usize = 16_384;
 
-/// How long the API server may take.
+/// The timeout of a SubjectAccessReview.
 const REVIEW_LIMIT: Duration = Duration::from_secs(5);
 
-/// A right: to do something with objects of one resource.
+/// An RBAC permission: a verb on objects of one resource.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Right {
     /// `get`, `list`, `update`, `impersonate`.
@@ -38,7 +38,7 @@ pub struct Right {
     pub group: Cow<'static, str>,
     /// The resource, in the plural.
     pub resource: Cow<'static, str>,
-    /// The namespace; empty for all of them, and for what has none.
+    /// The namespace; empty for all namespaces, and for cluster-scoped resources.
     pub namespace: String,
     /// The object; empty for all of them.
     pub name: String,
@@ -51,7 +51,7 @@ impl Right {
         Self::to("get", kind.row(), namespace, name)
     }
 
-    /// To do something with one object of any kind or, where `name` is empty, with all of the namespace.
+    /// `verb` on one object of any kind or, if `name` is empty, on all objects in the namespace.
     #[must_use]
     pub fn to(verb: &'static str, kind: ObjectKind, namespace: &str, name: &str) -> Self {
         let key = ObjectKey::new(namespace, name);
@@ -91,7 +91,7 @@ impl Right {
         Self { verb: "list", group, resource, namespace: namespace.to_owned(), name: String::new() }
     }
 
-    /// To read every Secret of the cluster, which whoever sees all that proxies are sent can do in effect.
+    /// To list all Secrets of the cluster. Seeing the full xDS configuration is equivalent to that.
     #[must_use]
     pub fn every_secret() -> Self {
         Self::list_of(("", "secrets"), "")
@@ -116,16 +116,16 @@ impl fmt::Display for Right {
     }
 }
 
-/// A question in flight; an `Err` in words means that nobody could be asked.
+/// A pending access review. `Err` is the reason why the review failed.
 pub type Answer = Pin<Box<dyn Future<Output = Result<bool, String>> + Send>>;
 
-/// Asks whether a caller has a right.
+/// Reviews whether a caller has a right.
 pub type Review = dyn Fn(Caller, Right) -> Answer + Send + Sync;
 
-/// Who may what, and when that was asked.
+/// Cached review results, each with the time of its review.
 type Remembered = HashMap<(Caller, Right), (Instant, bool)>;
 
-/// Knows who may what.
+/// A caching authorizer.
 #[derive(Clone)]
 pub struct Rights {
     review: Arc<Review>,
@@ -139,13 +139,13 @@ impl fmt::Debug for Rights {
 }
 
 impl Rights {
-    /// Asks `review`.
+    /// Authorizes with `review`.
     #[must_use]
     pub fn new(review: Arc<Review>) -> Self {
         Self { review, remembered: Arc::default() }
     }
 
-    /// Asks the API server of `client`.
+    /// Authorizes with the API server of `client`.
     #[must_use]
     pub fn by_api_server(client: Client) -> Self {
         Self::new(Arc::new(move |caller, right| {
@@ -165,7 +165,7 @@ impl Rights {
     /// Whether `caller` has `right`.
     ///
     /// # Errors
-    /// `UNAVAILABLE` when that can't be found out.
+    /// `UNAVAILABLE` when the access review fails.
     pub async fn has(&self, caller: &Caller, right: &Right) -> Result<bool, Status> {
         let key = (caller.clone(), right.clone());
         if let Some(answer) = self.remembered(&key) {
@@ -190,7 +190,7 @@ impl Rights {
     }
 }
 
-/// The question as the API server takes it.
+/// The SubjectAccessReview for `caller` and `right`.
 fn question(caller: Caller, right: Right) -> SubjectAccessReview {
     let Caller { user, uid, groups, extra } = caller;
     let Right { verb, group, resource, namespace, name } = right;

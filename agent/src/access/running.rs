@@ -1,4 +1,5 @@
-//! What of the proxies a visitor sees: those of Gateways they may read, and no other object's name.
+//! Filters proxies by RBAC: a visitor sees the proxies of Gateways they may read, without the names of objects they may
+//! not.
 
 use std::sync::Arc;
 
@@ -10,10 +11,10 @@ use tonic::Status;
 use super::Visitor;
 use super::rights::Right;
 
-/// Of `fleets` those that serve a Gateway `visitor` may read.
+/// The `fleets` that serve a Gateway that `visitor` may read.
 ///
 /// # Errors
-/// `UNAVAILABLE` when the API server can't be asked.
+/// `UNAVAILABLE` when the access review fails.
 pub async fn readable(fleets: Vec<(Arc<str>, Vec<ObjectKey>)>, visitor: &Visitor) -> Result<Vec<Arc<str>>, Status> {
     let mut readable = Vec::new();
     for (ir_key, gateways) in fleets {
@@ -27,10 +28,11 @@ pub async fn readable(fleets: Vec<(Arc<str>, Vec<ObjectKey>)>, visitor: &Visitor
     Ok(readable)
 }
 
-/// `list` without the names of what `visitor` may not read. What is missing is said where no Gateway was `named`.
+/// Redacts from `list` the names of objects that `visitor` may not read. Notes that proxies may be omitted, unless the
+/// request `named` a Gateway.
 ///
 /// # Errors
-/// `UNAVAILABLE` when the API server can't be asked.
+/// `UNAVAILABLE` when the access review fails.
 pub async fn covered(mut list: ProxyList, named: bool, visitor: &Visitor) -> Result<ProxyList, Status> {
     if matches!(visitor, Visitor::Anybody { .. }) {
         return Ok(list);

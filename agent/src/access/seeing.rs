@@ -1,5 +1,5 @@
-//! Whether a visitor may be told of an object that stands among others in an answer: those they may list or, asked for by
-//! name, get.
+//! Filters traffic and xDS resources by RBAC: a visitor sees the objects they may list, and those they requested by
+//! name and may get.
 
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::explain::question::Kind;
@@ -12,10 +12,10 @@ use tonic::Status;
 use super::Visitor;
 use super::rights::Right;
 
-/// Whether `visitor`, who asked for `named`, may be told of `object`.
+/// Whether `visitor` may see `object`. `named` is the object they requested by name.
 ///
 /// # Errors
-/// `UNAVAILABLE` when the API server can't be asked.
+/// `UNAVAILABLE` when the access review fails.
 pub async fn sees(visitor: &Visitor, object: &Subject, named: Option<&Subject>) -> Result<bool, Status> {
     if matches!(visitor, Visitor::Anybody { .. }) {
         return Ok(true);
@@ -25,10 +25,11 @@ pub async fn sees(visitor: &Visitor, object: &Subject, named: Option<&Subject>) 
     visitor.may_see(&Right::to("get", kind, &object.namespace, &object.name), is_named).await
 }
 
-/// `sample` without the traffic of objects that `visitor`, who asked for `named`, may not see.
+/// Removes from `sample` the traffic of objects that `visitor` may not see. `named` is the object they requested by
+/// name.
 ///
 /// # Errors
-/// `UNAVAILABLE` when the API server can't be asked.
+/// `UNAVAILABLE` when the access review fails.
 pub async fn covered(mut sample: Sample, named: Option<&Subject>, visitor: &Visitor) -> Result<Sample, Status> {
     if matches!(visitor, Visitor::Anybody { .. }) {
         return Ok(sample);
@@ -37,7 +38,7 @@ pub async fn covered(mut sample: Sample, named: Option<&Subject>, visitor: &Visi
         let mut seen = Vec::with_capacity(proxy.series.len());
         for series in std::mem::take(&mut proxy.series) {
             let Series { place, route, counts: _ } = &series;
-            // Who may read a Route reads in it where it sends to.
+            // Seeing the Route is enough, since it names its backends.
             if sees(visitor, route.as_ref().unwrap_or(&place.object), named).await? {
                 seen.push(series);
             }
@@ -50,11 +51,11 @@ pub async fn covered(mut sample: Sample, named: Option<&Subject>, visitor: &Visi
     Ok(sample)
 }
 
-/// `list` without what is made for objects that `visitor` may not see. Field by field only they are told of differences who may
-/// read every Secret: credentials stand in some fields.
+/// Removes from `list` the resources generated for objects that `visitor` may not see. Field diffs require permission
+/// to read all Secrets, because some fields hold credentials.
 ///
 /// # Errors
-/// `UNAVAILABLE` when the API server can't be asked.
+/// `UNAVAILABLE` when the access review fails.
 pub async fn resources(mut list: ResourceList, visitor: &Visitor) -> Result<ResourceList, Status> {
     let sees_fields = visitor.may(&Right::every_secret()).await?;
     if !sees_fields {
@@ -88,11 +89,11 @@ pub async fn resources(mut list: ResourceList, visitor: &Visitor) -> Result<Reso
     Ok(list)
 }
 
-/// What an answer about everything leaves out for `visitor`. It depends on their rights alone, so it says nothing about what
-/// there is.
+/// Describes what an unfiltered response omits for `visitor`. It depends only on their permissions, so it doesn't
+/// reveal what exists.
 ///
 /// # Errors
-/// `UNAVAILABLE` when the API server can't be asked.
+/// `UNAVAILABLE` when the access review fails.
 pub async fn hidden(visitor: &Visitor) -> Result<Option<String>, Status> {
     for kind in [Kind::Gateway, Kind::Route(RouteKind::Http)] {
         if !visitor.may(&Right::list(kind, "")).await? {

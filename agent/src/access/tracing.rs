@@ -1,4 +1,5 @@
-//! What of a followed request a visitor sees: what anybody learns who sends it, and the objects they may read.
+//! Filters request traces by RBAC: a visitor sees what any client could learn by sending the request, plus the objects
+//! they may read.
 
 use std::collections::BTreeMap;
 
@@ -11,13 +12,14 @@ use tonic::Status;
 use super::Visitor;
 use super::rights::Right;
 
-/// What the names of headers begin with that proxies believe of each other.
+/// Prefixes of the headers that proxies trust from each other.
 const BELIEVED: [&str; 2] = ["x-forwarded-", "x-envoy-"];
 
-/// `trace` without the names of what `visitor` may not read. A Gateway's name stands in the Routes that are attached to it.
+/// Redacts from `trace` the names of objects that `visitor` may not read. Reading a Route is enough to see its Gateway,
+/// since the Route names it.
 ///
 /// # Errors
-/// `UNAVAILABLE` when the API server can't be asked.
+/// `UNAVAILABLE` when the access review fails.
 pub async fn covered(mut trace: Trace, visitor: &Visitor) -> Result<Trace, Status> {
     if matches!(visitor, Visitor::Anybody { .. }) {
         return Ok(trace);
@@ -43,7 +45,7 @@ pub async fn covered(mut trace: Trace, visitor: &Visitor) -> Result<Trace, Statu
     if !sees_gateway {
         (trace.gateway, trace.client) = (None, None);
         (trace.fleet, trace.listener, trace.addresses) = (String::new(), String::new(), Vec::new());
-        // What can be run names the Deployment of its proxies.
+        // Fix actions would reveal the name of the proxy Deployment.
         trace.fix.retain(|fix| fix.action.is_none());
     }
     if !sees_winner && trace.winner().is_some() {
@@ -72,14 +74,14 @@ pub async fn covered(mut trace: Trace, visitor: &Visitor) -> Result<Trace, Statu
     Ok(trace)
 }
 
-/// Refuses `visitor` to have a request sent that isn't theirs to send.
+/// Requires that `visitor` may have the agent send this request.
 ///
-/// Who may read the Route that takes it (where none does, the Gateway) may have something read through it, and learns how that
-/// went, not what is in the answer. More than reading, and headers that proxies believe of each other, take the right to change
-/// that Route: who has it can send its requests anywhere.
+/// A read-only request requires `get` on the matching Route, or on the Gateway if no Route matches. The visitor sees
+/// the outcome, not the content of the response. Other methods, and headers that proxies trust, require `update`: a
+/// user who can update the Route can already redirect its requests anywhere.
 ///
 /// # Errors
-/// `PERMISSION_DENIED` with what they lack, `UNAVAILABLE` when the API server can't be asked.
+/// `PERMISSION_DENIED` with the missing permission, `UNAVAILABLE` when the access review fails.
 pub async fn may_send(trace: &Trace, visitor: &Visitor) -> Result<(), Status> {
     if matches!(visitor, Visitor::Anybody { .. }) {
         return Ok(());
@@ -89,7 +91,7 @@ pub async fn may_send(trace: &Trace, visitor: &Visitor) -> Result<(), Status> {
         BELIEVED.iter().any(|prefix| name.starts_with(prefix)) || matches!(name.as_str(), "forwarded" | "x-real-ip")
     };
     let needed = if reads && !trace.request.headers.iter().any(believed) { Right::get } else { Right::update };
-    // One that may take it counts as one that does.
+    // A Route that might match is treated as a match.
     let routes = trace.considered.iter().filter(|route| route.taken || route.unsure).map(|route| route.object.as_ref());
     let gateway = trace.winner().is_none().then_some(trace.gateway.as_ref());
     for object in routes.chain(gateway) {
@@ -102,10 +104,10 @@ pub async fn may_send(trace: &Trace, visitor: &Visitor) -> Result<(), Status> {
     Ok(())
 }
 
-/// What is said to `visitor` when several Gateways may be meant.
+/// The error for a request that could go to several Gateways. It names those that `visitor` may get.
 ///
 /// # Errors
-/// `UNAVAILABLE` when the API server can't be asked.
+/// `UNAVAILABLE` when the access review fails.
 pub async fn unclear(Unclear(gateways): &Unclear, visitor: &Visitor) -> Result<Status, Status> {
     let mut names = Vec::new();
     for gateway in gateways {

@@ -1,8 +1,8 @@
-//! How callers reach the API in a cluster: encrypted from end to end, directly (through a forwarded port) or inside an
-//! upgraded HTTP connection, which is what the API server's proxy lets through.
+//! End-to-end TLS for the API in a cluster: either direct (through a port-forward), or tunneled in an upgraded HTTP
+//! connection, which the API server's proxy lets through.
 //!
-//! Between caller and agent stands the API server, and behind it a network. Neither needs to be trusted with what proves
-//! who a caller is: TLS ends in this process, with a certificate the caller checks, on either way.
+//! Neither the API server nor the network behind it has to be trusted with the caller's credentials: in both cases TLS
+//! terminates in this process, with a certificate that the caller verifies.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -31,18 +31,18 @@ pub const PROTOCOL: &str = "gateway-agent";
 /// The first byte of a TLS connection.
 const TLS_HANDSHAKE: u8 = 0x16;
 
-/// Bytes in both directions.
+/// A bidirectional byte stream.
 pub trait Bidirectional: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Bidirectional for S {}
 
-/// A connection to the API, whichever way it came.
+/// A connection to the API, direct or tunneled.
 pub type ApiConnection = Connection<Box<dyn Bidirectional>>;
 
-/// Opens the encrypted connection on `stream`.
+/// Accepts a direct or tunneled TLS connection on `stream`.
 ///
 /// # Errors
-/// Why there is none, in words.
+/// Why the upgrade or the handshake failed.
 pub async fn open(stream: TcpStream, address: SocketAddr, current: Current) -> Result<ApiConnection, String> {
     let mut first = [0];
     let inner: Box<dyn Bidirectional> = match stream.peek(&mut first).await {
@@ -67,7 +67,7 @@ async fn upgraded(stream: TcpStream) -> Result<Upgraded, String> {
         std::future::ready(Ok::<_, Infallible>(answer(taken.is_some())))
     });
     let connection = hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service);
-    // It ends with the upgrade, with the connection, or when nobody waits for it any more.
+    // The task ends on upgrade, when the connection closes, or when this future is dropped.
     let _serving = AbortOnDropHandle::new(tokio::spawn(connection.with_upgrades()));
     let upgrade = asked.await.map_err(|_| "it spoke HTTP and asked for no tunnel".to_owned())?;
     upgrade.await.map_err(|error| error.to_string())

@@ -1,4 +1,4 @@
-//! The API the plugin asks: questions about the last translation and what became of it.
+//! The API for the kubectl plugin: queries about the latest translation and its state on the proxies.
 
 use std::collections::BTreeSet;
 use std::pin::Pin;
@@ -44,17 +44,17 @@ use crate::provider::{Identity, Loaded};
 use crate::translation::journal::Journal;
 use crate::translation::{Latest, Translated};
 
-/// The longest a proxy may take to answer a request that is sent through it.
+/// The maximum timeout for a request that is sent through a proxy.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// What is needed beside that: for rights, for the rest of an answer, and for the access log.
+/// Time reserved on top of that timeout for authorization, the rest of the response, and the access log.
 const AROUND: Duration = Duration::from_secs(4);
 
-/// The most bytes of one question: manifests are part of some.
+/// The maximum request size in bytes. Some requests contain manifests.
 const REQUEST_LIMIT: usize = 32 << 20;
 
-/// How long an agent may take for its first translation before it says that there is none. In a cluster it lists every kind
-/// before that.
+/// How long a request waits for the agent's first translation before it fails. In a cluster the agent has to list every
+/// kind first.
 const FIRST_TRANSLATION: Duration = Duration::from_secs(5);
 
 /// The service.
@@ -62,21 +62,21 @@ const FIRST_TRANSLATION: Duration = Duration::from_secs(5);
 pub struct ExplainService {
     /// The last translation.
     pub latest: Latest,
-    /// Who knows what became of it.
+    /// The sources of live evidence about it.
     pub witnesses: Witnesses,
-    /// When changes came by.
+    /// When the agent saw and processed each change.
     pub journal: Journal,
-    /// Who knows when objects were written.
+    /// Looks up when objects were written.
     pub authors: Authors,
-    /// Who tells what would come of manifests.
+    /// Previews the effect of manifests.
     pub previews: Previews,
-    /// The kinds that only extension servers know.
+    /// The extension server kinds.
     pub extensions: Arc<[GroupVersionKind]>,
-    /// Who may ask.
+    /// Access control.
     pub access: Access,
 }
 
-/// Everything an answer is made from, at one moment.
+/// A point-in-time view of all inputs to a response.
 struct Moment {
     translated: Arc<Translated>,
     sources: Sources,
@@ -90,19 +90,19 @@ impl Moment {
 }
 
 impl ExplainService {
-    /// The service as tonic takes it.
+    /// The service as a tonic server.
     #[must_use]
     pub fn into_server(self) -> AgentServer<Self> {
         AgentServer::new(self).max_decoding_message_size(REQUEST_LIMIT)
     }
 
-    /// Who sent `request`, and what it asks.
+    /// Authenticates `request`, and returns its sender and message.
     pub(super) async fn receive<T>(&self, request: Request<T>) -> Result<(Visitor, T), Status> {
         let (metadata, extensions, asked) = request.into_parts();
         Ok((self.access.visitor(&metadata, &extensions).await?, asked))
     }
 
-    /// The last translation. An agent that has just started is waited for.
+    /// The latest translation. Waits for the first one if the agent has just started.
     pub(crate) async fn translated(&self) -> Result<Arc<Translated>, Status> {
         let mut latest = self.latest.clone();
         let first = tokio::time::timeout(FIRST_TRANSLATION, latest.wait_for(Option::is_some)).await;
@@ -111,8 +111,8 @@ impl ExplainService {
             .ok_or_else(|| Status::unavailable("the agent has not translated anything yet; ask again in a moment"))
     }
 
-    /// Makes an answer away from the threads that serve: it may take a while for many objects.
-    /// Nobody is asked for more than `concern`.
+    /// Builds a response on a blocking thread, since that may be slow with many objects. Live evidence is only gathered
+    /// for `concern`.
     async fn answer<T: Send + 'static>(
         &self,
         translated: Arc<Translated>,
@@ -123,7 +123,7 @@ impl ExplainService {
         self.answer_about(&[], translated, concern, nameable, make).await
     }
 
-    /// The same, and it is known which of `objects` have a stale status.
+    /// Like `answer`, and also checks which of `objects` have a stale status.
     async fn answer_about<T: Send + 'static>(
         &self,
         objects: &[(Kind, ObjectKey)],
@@ -132,7 +132,7 @@ impl ExplainService {
         nameable: Nameable,
         make: impl FnOnce(&Facts<'_>) -> Result<T, Status> + Send + 'static,
     ) -> Result<T, Status> {
-        // While proxies write their answers.
+        // Runs concurrently with the queries to the proxies.
         let loaded = Arc::clone(&translated.loaded);
         let sources = tokio::task::spawn_blocking(move || sources(&loaded));
         let mut live = self.witnesses.gather(&translated.outcome, &concern).await;
@@ -143,7 +143,7 @@ impl ExplainService {
         tokio::task::spawn_blocking(move || make(&moment.facts().naming(nameable))).await.map_err(broke_off)?
     }
 
-    /// Where a request goes, for `visitor`, who isn't shown it like this yet; and the Gateway it goes to.
+    /// Traces a request and stores its Gateway in `wanted`. The trace is not yet redacted for `visitor`.
     async fn follow(&self, visitor: &Visitor, wanted: &mut Wanted) -> Result<Trace, Status> {
         let translated = self.translated().await?;
         let Wanted { request, gateway } = &*wanted;
@@ -153,7 +153,7 @@ impl ExplainService {
         };
         wanted.gateway =
             way.gateway.as_ref().map(|it| ObjectKey::new(&it.namespace, &it.name)).or(wanted.gateway.take());
-        // Only the fleets that the Route is served by have to be asked, and only about where it sends.
+        // Only query the fleets that serve the Route, and only for its clusters.
         let taken = way.winner().and_then(|route| route.object.as_ref());
         let taken = taken.and_then(|it| Some((Kind::parse(&it.kind)?, ObjectKey::new(&it.namespace, &it.name))));
         let questions = taken.iter().map(|(kind, key)| Question { kind: *kind, key: key.clone(), all: false });
@@ -169,7 +169,7 @@ impl ExplainService {
         .await
     }
 
-    /// The way of a request for which several Gateways may be meant: the address it is sent to may tell which.
+    /// Traces a request that could go to several Gateways, using their addresses to pick one.
     async fn told_apart(
         &self,
         visitor: &Visitor,
@@ -191,7 +191,7 @@ impl ExplainService {
     }
 }
 
-/// A request that is asked about, and the Gateway that is meant.
+/// A request to trace, and the Gateway it is for.
 #[derive(Clone)]
 struct Wanted {
     request: Asked,
@@ -207,7 +207,7 @@ impl Wanted {
     }
 }
 
-/// How long a proxy has to answer when the whole may take `milliseconds`, 0 for any time.
+/// The timeout for the proxy's response, given an overall timeout of `milliseconds` (0 for none).
 fn patience(milliseconds: u64) -> Duration {
     let whole = if milliseconds == 0 { PATIENCE } else { Duration::from_millis(milliseconds) };
     whole.saturating_sub(AROUND).clamp(Duration::from_secs(1), PATIENCE)
@@ -239,7 +239,7 @@ impl Agent for ExplainService {
         let translated = self.translated().await?;
         let objects = about(&translated, |facts| concern::objects(facts, &filter));
         let objects = listing::readable(objects, &filter, &visitor).await?;
-        // The row of something that others use, or that only an extension server knows, may name who does.
+        // The row of a referenced object, or of an extension server kind, may name the objects that refer to it.
         let used = objects.iter().filter(|(kind, _)| matches!(kind, Kind::Used(_)) || *kind == EXTENSION);
         let used: Vec<Question> =
             used.map(|(kind, key)| Question { kind: *kind, key: key.clone(), all: false }).collect();
@@ -322,7 +322,7 @@ impl Agent for ExplainService {
         for clusters in concern.values_mut() {
             match clusters {
                 _ if !reached_proxies => *clusters = Clusters::Unasked,
-                // Of a Gateway its listeners tell enough.
+                // For a Gateway, the state of its listeners is enough.
                 Clusters::All => *clusters = Clusters::Named(BTreeSet::new()),
                 Clusters::Named(_) | Clusters::Unasked => {}
             }
@@ -361,7 +361,7 @@ impl Agent for ExplainService {
         let translated = self.translated().await?;
         let fleets = about(&translated, |facts| gateways.fleets(facts));
         let fleets = running::readable(fleets, &visitor).await?;
-        // What warms is told without naming a cluster.
+        // Warming resources are reported even if no cluster is named.
         let nothing_more = || Clusters::Named(BTreeSet::new());
         let concern: Concern = fleets.into_iter().map(|ir_key| (ir_key, nothing_more())).collect();
         let asked: Vec<Arc<str>> = concern.keys().cloned().collect();
@@ -433,12 +433,12 @@ impl Agent for ExplainService {
     }
 }
 
-/// What a translation alone says.
+/// Calls `read` with the facts of a translation alone, without sources or live evidence.
 pub(crate) fn about<T>(translated: &Translated, read: impl FnOnce(&Facts<'_>) -> T) -> T {
     read(&Facts::new(&translated.outcome, &Sources::default(), None))
 }
 
-/// What a list is asked for. `extensions` are the kinds that only extension servers know.
+/// The filter of a list request. `extensions` are the extension server kinds.
 fn filter(
     targets: &[Target],
     namespace: Option<String>,
@@ -450,7 +450,7 @@ fn filter(
     Filter { objects, namespace, labels }.among(extensions).map_err(Status::invalid_argument)
 }
 
-/// The question about one object. `extensions` are the kinds that only extension servers know, where they can be asked about.
+/// The query for one object. `extensions` are the extension server kinds that may be queried.
 pub(super) fn question(target: &Target, all: bool, extensions: &[GroupVersionKind]) -> Result<Question, Status> {
     let name = target.name.as_deref().filter(|name| !name.is_empty());
     let name = name.ok_or_else(|| Status::invalid_argument(format!("which {}? its name is missing", target.kind)))?;
@@ -459,7 +459,7 @@ pub(super) fn question(target: &Target, all: bool, extensions: &[GroupVersionKin
     Question { kind, key, all }.among(extensions).map_err(Status::invalid_argument)
 }
 
-/// Where objects were written, as explanations quote it.
+/// The file and line of each object, for explanations to quote.
 fn sources(loaded: &Loaded) -> Sources {
     let Loaded { resources: _, origins, errors, warnings, earlier: _, complete: _ } = loaded;
     let named = |(kind, key): &Identity| ((*kind).to_owned(), key.clone());

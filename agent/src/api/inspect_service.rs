@@ -1,4 +1,4 @@
-//! The API about proxies: what they have, count and log.
+//! The API for inspecting proxies: their configuration, stats and logs.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -33,31 +33,31 @@ use crate::evidence::levels::{Changes, configured_of};
 use crate::evidence::traffic::{Counting, counted};
 use crate::translation::Translated;
 
-/// The shortest time between two looks at what proxies count.
+/// The minimum interval between samples of proxy stats.
 const SHORTEST: Duration = Duration::from_secs(1);
 
-/// The longest that proxies log more than is configured, in seconds.
+/// The maximum duration of a log level override, in seconds.
 const LONGEST_CHANGE: u64 = 24 * 60 * 60;
 
 /// The service.
 #[derive(Clone, Debug)]
 pub(super) struct InspectService {
-    /// What explanations are made from.
+    /// The explain service, whose state this service shares.
     pub(super) known: ExplainService,
-    /// Changes at proxies that are to be taken back.
+    /// Log level overrides that have to be reverted.
     pub(super) changes: Changes,
 }
 
-/// Answers that come one after the other.
+/// A response stream.
 type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 impl InspectService {
-    /// The service as tonic takes it.
+    /// The service as a tonic server.
     pub(super) fn into_server(self) -> InspectServer<Self> {
         InspectServer::new(self)
     }
 
-    /// What proxies have counted by now of what `visitor` may see: of `target`, or of everything.
+    /// The current traffic counters for `target`, or for all objects, limited to what `visitor` may see.
     async fn sample(
         &self,
         visitor: &Visitor,
@@ -70,7 +70,7 @@ impl InspectService {
         seeing::covered(sample, target.map(|(_, object)| object), visitor).await
     }
 
-    /// The fleets of the Gateways that are meant ([`proxies::Gateways::read`]), as far as `visitor` may get these.
+    /// The fleets of the selected Gateways ([`proxies::Gateways::read`]) that `visitor` may get.
     async fn fleets(
         &self,
         translated: &Translated,
@@ -90,7 +90,7 @@ impl InspectService {
         running::readable(fleets, visitor).await
     }
 
-    /// The object that `target` names, which `visitor` has to have the right to get.
+    /// Resolves `target`. Requires that `visitor` may get it.
     async fn named(&self, target: &Target, visitor: &Visitor) -> Result<(Kind, Subject), Status> {
         let Question { kind, key, all: _ } = question(target, false, &[])?;
         visitor.needs(&Right::get(kind, &key.namespace, &key.name)).await?;
@@ -169,7 +169,7 @@ impl Inspect for InspectService {
                 (about(translated, |facts| resources::held(facts, ir_key, table, kind, &has)), silent)
             });
         }
-        // All at once, so that the waits for those who don't answer don't add up.
+        // Query concurrently, so that the timeouts of unresponsive proxies don't add up.
         let (mut items, mut unknown) = (Vec::new(), Vec::new());
         for (found, silent) in join_all(asked).await {
             items.extend(found);
@@ -184,7 +184,7 @@ impl Inspect for InspectService {
 
     async fn bootstrap(&self, request: Request<BootstrapRequest>) -> Result<Response<BootstrapResponse>, Status> {
         let (visitor, BootstrapRequest { gateway, proxy, selector }) = self.known.receive(request).await?;
-        // What an EnvoyProxy says of it may hold credentials.
+        // An EnvoyProxy's bootstrap override may hold credentials.
         visitor.needs(&Right::every_secret()).await?;
         let translated = self.known.translated().await?;
         let named = Some(proxy.as_str()).filter(|proxy| !proxy.is_empty());
@@ -205,7 +205,7 @@ impl Inspect for InspectService {
         request: Request<RepresentationRequest>,
     ) -> Result<Response<RepresentationResponse>, Status> {
         let (visitor, RepresentationRequest { gateway, selector }) = self.known.receive(request).await?;
-        // Private keys are in it.
+        // The IR holds private keys.
         visitor.needs(&Right::every_secret()).await?;
         let translated = self.known.translated().await?;
         let fleets = self.fleets(&translated, &gateway, &selector, &visitor).await?;
@@ -255,7 +255,7 @@ impl Inspect for InspectService {
         let (mut items, mut unknown) = (Vec::new(), Vec::new());
         for ir_key in self.fleets(&translated, &gateway, "", &visitor).await? {
             if changes {
-                // Merged Gateways share their proxies, and so what these log.
+                // Merged Gateways share their proxies, and so their log levels.
                 let all = about(&translated, proxies::fleets);
                 for key in all.into_iter().filter(|(key, _)| *key == ir_key).flat_map(|(_, gateways)| gateways) {
                     visitor.needs(&Right::update(Kind::Gateway, &key.namespace, &key.name)).await?;

@@ -1,5 +1,5 @@
-//! Serving the API for `kubectl gateway`: on this host over a socket or in plain text, in a cluster encrypted, to callers it
-//! knows.
+//! Serves the API for `kubectl gateway`: on a host over a Unix socket or in plaintext, in a cluster over TLS to
+//! authenticated callers.
 
 pub mod explain_service;
 mod inspect_service;
@@ -25,7 +25,7 @@ use crate::tls::material::{MaterialError, Peers, keep_fresh};
 use explain_service::ExplainService;
 use inspect_service::InspectService;
 
-/// Serves our own user over a socket until `stop`.
+/// Serves the agent's own user over a Unix socket until `stop`.
 pub fn serve_socket(service: ExplainService, listener: UnixListener, tasks: &TaskTracker, stop: &CancellationToken) {
     let (connections, ended) = (UnixListenerStream::new(listener), stop.clone().cancelled_owned());
     let server = Server::builder().add_routes(answers(service, tasks, stop));
@@ -67,7 +67,7 @@ pub fn serve(
     Ok(())
 }
 
-/// What is answered here: the questions of `kubectl gateway`, and the pages that a browser gets through it.
+/// The API's routes: the gRPC services for `kubectl gateway`, and the dashboard pages that a browser gets through it.
 fn answers(service: ExplainService, tasks: &TaskTracker, stop: &CancellationToken) -> Routes {
     let changes = Changes::new(tasks.clone(), stop.clone());
     let inspect = InspectService { known: service.clone(), changes }.into_server();

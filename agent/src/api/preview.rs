@@ -1,4 +1,4 @@
-//! What would come of applying manifests: translated beside what is served, for those who might as well apply them.
+//! Previews the effect of manifests in a separate translation that isn't served, for callers who may apply them.
 
 use std::fmt;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::translation::{SharedCache, Translated};
 pub struct Previews {
     config: Arc<Config>,
     cache: SharedCache,
-    /// Where Secrets are that nothing refers to yet; `None` outside of a cluster.
+    /// Fetches Secrets that no object refers to yet; `None` outside a cluster.
     client: Option<Client>,
     room: Arc<Semaphore>,
 }
@@ -42,10 +42,10 @@ impl Previews {
         Self { config, cache, client, room: Arc::new(Semaphore::new(1)) }
     }
 
-    /// What would come of `objects`, each as JSON, as far as `visitor` may know it.
+    /// The effect of applying `objects` (each in JSON), redacted for `visitor`.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` when one can't be read, `PERMISSION_DENIED` when the visitor may not apply one.
+    /// `INVALID_ARGUMENT` when one can't be decoded, `PERMISSION_DENIED` when the visitor may not apply one.
     pub async fn make(
         &self,
         translated: &Translated,
@@ -72,7 +72,7 @@ impl Previews {
     }
 }
 
-/// One object.
+/// Decodes one object.
 fn read(json: &[u8]) -> Result<AnyObject, Status> {
     let wrong = |why: &dyn fmt::Display| Status::invalid_argument(format!("an object can't be read: {why}"));
     let object: Value = serde_json::from_slice(json).map_err(|error| wrong(&error))?;

@@ -1,4 +1,4 @@
-//! Making certificates: an authority of our own that lives as long as it takes to sign with it. Its key is never stored.
+//! Generates certificates with a temporary CA. The CA's key is discarded after signing and never stored.
 
 use std::time::{Duration, SystemTime};
 
@@ -11,16 +11,16 @@ use tokio_rustls::rustls::crypto::ring;
 /// How long everything is valid, as in Envoy Gateway: five years.
 const VALID_FOR: Duration = Duration::from_hours(24 * 365 * 5);
 
-/// Clocks may differ by this much.
+/// How far certificates are backdated, to allow for clock skew.
 const VALID_BEFORE: Duration = Duration::from_hours(24);
 
-/// The attribute `serialNumber` of a distinguished name, which tells authorities of one name apart.
+/// The OID of the `serialNumber` attribute, which distinguishes CAs of the same name.
 const SERIAL_NUMBER: &[u64] = &[2, 5, 4, 5];
 
-/// The name of our authority, and of the server it is made for first.
+/// The common name of the CA, and the primary name of the server certificate.
 pub const SERVICE: &str = "envoy-gateway";
 
-/// Who certificates are made for.
+/// The component that a certificate is issued to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Holder {
     /// The control plane.
@@ -32,10 +32,10 @@ pub enum Holder {
 }
 
 impl Holder {
-    /// All of them, the one others trust first.
+    /// All holders, starting with the server, which the others trust.
     pub const ALL: [Self; 3] = [Self::Server, Self::Proxy, Self::RateLimit];
 
-    /// The Secret their certificate is in, as Envoy Gateway names it.
+    /// The name of the Secret with the holder's certificate, as in Envoy Gateway.
     #[must_use]
     pub const fn secret(self) -> &'static str {
         match self {
@@ -60,7 +60,7 @@ pub struct Place {
     pub namespace: String,
     /// The cluster's DNS domain.
     pub dns_domain: String,
-    /// Whether the control plane runs on this host and is called `localhost`, too.
+    /// Whether the control plane runs on this host, and so also has the name `localhost`.
     pub local: bool,
 }
 
@@ -100,10 +100,10 @@ impl std::fmt::Debug for Pair {
     }
 }
 
-/// An authority, and what it signed.
+/// A new CA and the certificates it signed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fresh {
-    /// The authority's certificate, in PEM.
+    /// The CA certificate, in PEM.
     pub authority: String,
     /// The certificate of the control plane.
     pub server: Pair,
@@ -114,10 +114,10 @@ pub struct Fresh {
 }
 
 impl Fresh {
-    /// Makes all of it, valid from `now`.
+    /// Generates the CA and all certificates, valid from `now`.
     ///
     /// # Errors
-    /// When a name can't stand in a certificate, or there is no randomness.
+    /// When a name is invalid in a certificate, or the random number generator fails.
     pub fn make(place: &Place, now: SystemTime) -> anyhow::Result<Self> {
         let authority = authority(now)?;
         let pair = |holder| pair(place, holder, now, &authority.issuer);
@@ -129,7 +129,7 @@ impl Fresh {
         })
     }
 
-    /// What was made for `holder`.
+    /// The certificate and key of `holder`.
     #[must_use]
     pub const fn pair(&self, holder: Holder) -> &Pair {
         match holder {
@@ -184,7 +184,7 @@ fn pair(place: &Place, holder: Holder, now: SystemTime, issuer: &Issuer<'_, KeyP
     Ok(Pair { certificate, key: key.serialize_pem() })
 }
 
-/// What all certificates share.
+/// The parameters common to all certificates.
 fn params(common_name: &str, now: SystemTime) -> anyhow::Result<CertificateParams> {
     let now = now.duration_since(SystemTime::UNIX_EPOCH)?;
     let epoch = date_time_ymd(1970, 1, 1);
@@ -196,7 +196,7 @@ fn params(common_name: &str, now: SystemTime) -> anyhow::Result<CertificateParam
     Ok(params)
 }
 
-/// A serial number nobody can guess, and how it is written in decimal.
+/// A random serial number, and its decimal form.
 fn serial() -> anyhow::Result<(SerialNumber, String)> {
     let mut bytes = [0; 8];
     random(&mut bytes)?;

@@ -1,5 +1,4 @@
-//! The certificates in a folder, for a control plane that runs on a host: one folder a holder, as Envoy Gateway lays
-//! them out.
+//! Stores the certificates of a control plane that runs on a host: one folder per holder, in Envoy Gateway's layout.
 
 use std::path::PathBuf;
 
@@ -19,7 +18,7 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// What there is. Files that can't be read are as if they weren't there.
+    /// The existing certificates. Unreadable files count as missing.
     #[must_use]
     pub fn read(&self) -> Existing {
         let read = |holder: Holder| Some((holder, Material::read(&self.path.join(holder.secret())).ok()?));

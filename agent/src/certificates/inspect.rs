@@ -1,4 +1,4 @@
-//! Looking at certificates that exist: who signed them, until when they are valid, and what is wrong with them.
+//! Validates existing certificates, and reports their issuers and expiry.
 
 use std::time::{Duration, SystemTime};
 
@@ -13,22 +13,22 @@ use x509_parser::prelude::{FromDer as _, GeneralName, X509Certificate};
 use super::authority::{Holder, SERVICE};
 use crate::tls::material::{Material, certificates};
 
-/// From when on an end is said to be near.
+/// A certificate that expires within this time counts as expiring soon.
 pub const NEAR: Duration = Duration::from_hours(24 * 30);
 
 /// A certificate that can be used.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sound {
-    /// The authorities beside it that signed it, in PEM.
+    /// The CAs in its `ca.crt` that signed it, in PEM.
     pub issuers: Vec<String>,
-    /// When it ends.
+    /// When it expires.
     pub ends: SystemTime,
 }
 
-/// Looks at what is stored for `holder`.
+/// Validates the stored certificate, key and CAs of `holder`.
 ///
 /// # Errors
-/// Why it can't be used.
+/// Why they can't be used.
 pub fn inspect(material: &Material, holder: Holder, now: SystemTime) -> Result<Sound, String> {
     let Material { certificate, key, authorities } = material;
     let chain = certificates(certificate).map_err(|why| format!("tls.crt: {why}"))?;
@@ -53,14 +53,14 @@ pub fn inspect(material: &Material, holder: Holder, now: SystemTime) -> Result<S
     Ok(Sound { issuers, ends })
 }
 
-/// Whole days from one time to another, as people say it.
+/// The whole days between two times, as text such as "3 days".
 #[must_use]
 pub fn days(later: SystemTime, earlier: SystemTime) -> String {
     let days = later.duration_since(earlier).unwrap_or_default().as_secs() / (24 * 3600);
     if days == 1 { "1 day".to_owned() } else { format!("{days} days") }
 }
 
-/// Whether `authority` vouches for `leaf`.
+/// Whether `leaf` chains to `authority`.
 fn signed(
     authority: &CertificateDer<'static>,
     leaf: &CertificateDer<'_>,

@@ -1,7 +1,8 @@
-//! `gateway-agent certgen`: the certificates of the control plane, made, checked and replaced without a dropped stream.
+//! `gateway-agent certgen`: generates, validates and rotates the control plane's certificates without dropping a
+//! stream.
 //!
-//! [`authority`] makes them, [`inspect`] looks at those there are, [`plan`] decides what to write in which order,
-//! [`secrets`] and [`folder`] write it.
+//! [`authority`] generates them, [`inspect`] validates the existing ones, [`plan`] decides what to write in which
+//! order, and [`secrets`] and [`folder`] write it.
 
 pub mod authority;
 pub mod folder;
@@ -28,11 +29,11 @@ enum Store {
     Folder(Folder),
 }
 
-/// Makes what is missing, replaces what it is told to, and says what is wrong with the rest.
+/// Generates missing certificates, replaces existing ones with `--overwrite`, and reports problems with the rest.
 ///
 /// # Errors
-/// When something can't be read or written, or a certificate that nobody can use is left as it is; what could be written
-/// is then.
+/// When a read or write fails, or an unusable certificate is left in place. In the latter case everything else has been
+/// written.
 pub async fn run(asked: &Certgen, surroundings: &Surroundings) -> anyhow::Result<()> {
     let Certgen { local, config_home, overwrite, disable_topology_injector, settle } = asked;
     let place = Place {
@@ -71,7 +72,7 @@ pub async fn run(asked: &Certgen, surroundings: &Surroundings) -> anyhow::Result
             tokio::time::sleep(*settle).await;
         }
     }
-    // What was written once may have been lost by those who have to know it.
+    // Even if nothing was written now: the ConfigMap or the webhook may have lost the CA since an earlier run.
     store.tell_others(*disable_topology_injector).await?;
     let unusable = findings.iter().filter(|finding| finding.state == State::Unusable);
     let unusable: Vec<_> =
@@ -111,7 +112,7 @@ impl Store {
         }
     }
 
-    /// Lets those know the authority who don't read the Secrets.
+    /// Publishes the CA for clients that don't read the Secrets: in a ConfigMap and in the webhook configuration.
     async fn tell_others(&self, but_not_the_webhook: bool) -> anyhow::Result<()> {
         let Self::Cluster(cluster) = self else { return Ok(()) };
         match cluster.publish_authority().await {
@@ -119,7 +120,7 @@ impl Store {
                 say(&format!("✓ the authority is published in the ConfigMap {}", secrets::AUTHORITY_CONFIG_MAP))
             }
             Ok(false) => {}
-            // Envoys don't need it, so a role that doesn't allow it yet must not keep them from getting certificates.
+            // Envoys don't need the ConfigMap, so missing RBAC for it must not block their certificates.
             Err(error) => say(&format!("‼ {error:#}; `kubectl gateway` can't tell whether it talks to the agent")),
         }
         if !but_not_the_webhook && cluster.patch_webhook().await? == Webhook::Patched {

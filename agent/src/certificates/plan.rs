@@ -1,9 +1,8 @@
-//! What to write, in which order: the decisions of `certgen`, made before anything is written.
+//! Plans what `certgen` writes and in which order, before anything is written.
 //!
-//! Whoever connects while certificates are exchanged has to trust whoever answers, whichever of them has the new files
-//! already: the kubelet hands them on pod by pod, within minutes. So the exchange has three steps with a pause between
-//! them. First everybody learns to trust the new authority beside the old one; then certificates are replaced; then
-//! the old authority is forgotten. A connection that exists is never touched.
+//! During a rotation, clients and servers must trust each other whichever side has the new files first: the kubelet
+//! updates them pod by pod, within minutes. So a rotation has three steps with pauses between them: add the new CA to
+//! every trust bundle, replace the certificates, remove the old CA. Existing connections are never affected.
 
 use std::collections::BTreeMap;
 use std::time::SystemTime;
@@ -12,7 +11,7 @@ use super::authority::{Fresh, Holder, Pair};
 use super::inspect::{NEAR, Sound, days, inspect};
 use crate::tls::material::Material;
 
-/// What there is.
+/// The certificates and secret that already exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Existing {
     /// The certificates, by holder.
@@ -24,46 +23,46 @@ pub struct Existing {
 /// What to do.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// The steps; between two of them everybody has to have read what the first wrote.
+    /// The steps. All pods must have loaded one step's files before the next step starts.
     pub steps: Vec<Step>,
     /// Whether the secret for OIDC has to be made, in the first step.
     pub make_oidc: bool,
-    /// What is worth saying about what there is.
+    /// Findings about the existing certificates.
     pub findings: Vec<Finding>,
 }
 
-/// What is written at once.
+/// The writes of one step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// What it does, as a line of progress.
+    /// Its progress message.
     pub what: &'static str,
     /// The certificates to write, by holder.
     pub writes: BTreeMap<Holder, Material>,
 }
 
-/// Something worth saying.
+/// A finding about an existing certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// Whose certificate it is about.
     pub holder: Holder,
     /// How bad it is.
     pub state: State,
-    /// What it is.
+    /// The message.
     pub text: String,
 }
 
-/// How a certificate is.
+/// The state of a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// Sound, or replaced.
+    /// Valid, or being replaced.
     Good,
-    /// It ends soon.
+    /// It expires soon.
     Near,
-    /// Nobody can use it, and it stays.
+    /// Unusable, and left in place.
     Unusable,
 }
 
-/// Decides. `overwrite`: certificates that are sound are replaced, too.
+/// Plans the writes. With `overwrite`, valid certificates are replaced too.
 #[must_use]
 pub fn plan(existing: &Existing, fresh: &Fresh, overwrite: bool, now: SystemTime) -> Plan {
     let mut sound: BTreeMap<Holder, Sound> = BTreeMap::new();
@@ -131,7 +130,7 @@ fn steps(
     steps
 }
 
-/// The new authority and those that signed what is in use.
+/// A bundle of the new CA and the CAs that signed the certificates in use.
 fn bundle(fresh: &Fresh, sound: &BTreeMap<Holder, Sound>) -> String {
     let mut authorities = vec![fresh.authority.as_str()];
     for issuer in sound.values().flat_map(|sound| &sound.issuers) {

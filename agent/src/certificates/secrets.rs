@@ -1,5 +1,5 @@
-//! The certificates in a cluster: Secrets as Envoy Gateway names and labels them, the authority where everybody may read
-//! it, and the webhook whose caller has to trust it.
+//! Stores the certificates in a cluster: Secrets with Envoy Gateway's names and labels, a ConfigMap that publishes the
+//! CA, and the webhook's `caBundle`.
 
 use std::collections::BTreeMap;
 
@@ -19,13 +19,13 @@ use crate::tls::material::Material;
 const OIDC_SECRET: &str = OIDC_HMAC_SECRET;
 /// Its key.
 const OIDC_KEY: &str = "hmac-secret";
-/// The ConfigMap with our authority, by which `kubectl gateway` knows that it talks to the agent.
+/// The ConfigMap with our CA, with which `kubectl gateway` verifies the agent.
 pub const AUTHORITY_CONFIG_MAP: &str = "envoy-gateway-ca";
-/// The key of the authorities, in Secrets and in the ConfigMap.
+/// The key of the CA bundle, in Secrets and in the ConfigMap.
 pub const AUTHORITY_KEY: &str = "ca.crt";
-/// What the name of the webhook begins with; the namespace follows.
+/// The prefix of the webhook configuration's name; the namespace follows.
 const WEBHOOK: &str = "envoy-gateway-topology-injector";
-/// How often a write is tried when others write at the same time.
+/// The maximum number of attempts for a write that hits conflicts.
 const TRIES: usize = 5;
 
 /// The namespace of a control plane.
@@ -37,22 +37,22 @@ pub struct Cluster {
     pub namespace: String,
 }
 
-/// What became of the webhook.
+/// The result of patching the webhook's `caBundle`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Webhook {
     /// There is none.
     Absent,
-    /// It trusts our authority already.
+    /// It already had our CA.
     Unchanged,
-    /// It trusts our authority now.
+    /// It was updated with our CA.
     Patched,
 }
 
 impl Cluster {
-    /// What there is.
+    /// Reads the existing Secrets.
     ///
     /// # Errors
-    /// When the API server can't be asked.
+    /// When a request to the API server fails.
     pub async fn read(&self) -> anyhow::Result<Existing> {
         let mut existing = Existing::default();
         for holder in Holder::ALL {
@@ -67,7 +67,7 @@ impl Cluster {
     /// Writes one certificate.
     ///
     /// # Errors
-    /// When the API server refuses, or others keep on writing.
+    /// When the API server rejects the write, or every attempt conflicts.
     pub async fn write(&self, holder: Holder, material: &Material) -> anyhow::Result<()> {
         let Material { certificate, key, authorities } = material;
         let data = [("tls.crt", certificate), ("tls.key", key), (AUTHORITY_KEY, authorities)];
@@ -84,10 +84,11 @@ impl Cluster {
         self.put(OIDC_SECRET, "Opaque", data.into()).await
     }
 
-    /// Publishes the authorities of the control plane, so that its callers know it. Says whether that changed anything.
+    /// Publishes the control plane's CA bundle in a ConfigMap, so that clients can verify it. Returns whether the
+    /// ConfigMap changed.
     ///
     /// # Errors
-    /// When the API server refuses, or others keep on writing.
+    /// When the API server rejects the write, or every attempt conflicts.
     pub async fn publish_authority(&self) -> anyhow::Result<bool> {
         let Some(authorities) = self.authorities().await? else { return Ok(false) };
         let text = String::from_utf8(authorities).context("ca.crt of the Secret envoy-gateway is not text")?;
@@ -118,10 +119,10 @@ impl Cluster {
         anyhow::bail!("{}: others write it at the same time", what())
     }
 
-    /// Lets the API server trust our authority when it calls the topology webhook.
+    /// Sets the topology webhook's `caBundle` to our CA, so that the API server trusts it.
     ///
     /// # Errors
-    /// When the API server refuses, or others keep on writing.
+    /// When the API server rejects the write, or every attempt conflicts.
     pub async fn patch_webhook(&self) -> anyhow::Result<Webhook> {
         let name = format!("{WEBHOOK}.{}", self.namespace);
         let what = || format!("can't tell the MutatingWebhookConfiguration {name} about the authority");
@@ -160,7 +161,7 @@ impl Cluster {
         self.secrets().get_opt(name).await.with_context(|| format!("can't read the Secret {}/{name}", self.namespace))
     }
 
-    /// Creates a Secret, or puts `data` into the one there is; what others added to its metadata stays.
+    /// Creates a Secret, or replaces the `data` of the existing one. Metadata that others added is kept.
     async fn put(&self, name: &str, kind: &str, data: BTreeMap<String, ByteString>) -> anyhow::Result<()> {
         let what = || format!("can't write the Secret {}/{name}", self.namespace);
         for _ in 0..TRIES {
@@ -207,7 +208,7 @@ fn labels() -> BTreeMap<String, String> {
     BTreeMap::from([("control-plane".to_owned(), "envoy-gateway".to_owned())])
 }
 
-/// A Secret as files; what it lacks is empty.
+/// A Secret's data as certificate files; missing keys are empty.
 fn material(secret: &Secret) -> Material {
     let value = |key: &str| {
         let data = secret.data.as_ref().and_then(|data| data.get(key));

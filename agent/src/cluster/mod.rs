@@ -1,4 +1,4 @@
-//! What an agent does in a cluster: who watches, who leads, who makes fleets, who writes statuses.
+//! Wires up the agent's in-cluster parts: watches, leader election, the fleet reconciler and the status writer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,14 +34,14 @@ pub(super) mod watching;
 /// The Lease replicas share, as Envoy Gateway names it: an agent and an Envoy Gateway never lead at the same time.
 const LEASE: &str = "5b9825d2.gateway.envoyproxy.io";
 
-/// How long a connection to the API server may take: one that comes back is to be noticed within seconds, also by an
-/// attempt that got no answer.
+/// The connect timeout for the API server. It is short so that a recovered server is noticed within seconds, even if an
+/// attempt hangs.
 const CONNECT: Duration = Duration::from_secs(3);
 
-/// How long the API server may take until its answer begins.
+/// The timeout for the API server's response headers.
 const ANSWER: Duration = Duration::from_secs(30);
 
-/// How an agent lives in a cluster.
+/// The settings of an agent in a cluster.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClusterSettings {
     /// The configuration file.
@@ -56,34 +56,34 @@ pub struct ClusterSettings {
     pub pod: String,
 }
 
-/// What goes on in the cluster.
+/// Handles to the running in-cluster components.
 #[derive(Clone)]
 pub struct Cluster {
     /// The API server.
     pub client: Client,
     /// Whether we lead.
     pub leads: watch::Receiver<bool>,
-    /// What is known of running fleets; `None` until every kind their objects are of has been listed once.
+    /// The observed state of running fleets; `None` until all kinds of their objects have been listed once.
     pub live: watch::Receiver<Option<Arc<LiveFleets>>>,
-    /// What our watches know of objects beside what translation reads.
+    /// What the watches record about objects, besides the input of translation.
     pub seen: Seen,
 }
 
-/// What everyone reads who works on the latest translation.
+/// The inputs of the components that act on the latest translation.
 #[derive(Clone, Debug)]
 pub struct Feed {
-    /// What decisions are made with.
+    /// The translation's configuration.
     pub config: Arc<Config>,
     /// The latest translation.
     pub latest: Latest,
     /// What was delivered to proxies.
     pub ledger: Ledger,
-    /// Who knows of the rate limit service; `None` where there is none.
+    /// The state of the rate limit service; `None` if there is none.
     pub rate_limits: Option<RateLimits>,
 }
 
 impl ClusterSettings {
-    /// A client of the API server that runs us, or that the kubeconfig names.
+    /// A client for the API server, from the in-cluster configuration or the kubeconfig.
     ///
     /// # Errors
     /// When there is neither.
@@ -94,7 +94,8 @@ impl ClusterSettings {
         connect(config, ANSWER).context("the client of the API server can't be made")
     }
 
-    /// Starts everyone who writes.
+    /// Starts the components that write to the cluster: leader election, Events, the fleet reconciler and the status
+    /// writer.
     pub fn start(
         &self,
         client: Client,
@@ -143,7 +144,7 @@ impl ClusterSettings {
         WatchSettings { file: Arc::clone(&self.file), controller_namespace: self.controller_namespace.clone() }
     }
 
-    /// What rendering needs to know.
+    /// The settings for rendering fleet objects.
     #[must_use]
     pub fn infra(&self) -> infra::settings::Settings {
         infra::settings::Settings {
@@ -155,17 +156,17 @@ impl ClusterSettings {
         }
     }
 
-    /// Refuses an election that lets two replicas write at once, as client-go does: a leader has to give up before
-    /// others may take its lease, and to try more than once before it gives up.
+    /// Validates the leader election periods as client-go does, so that two replicas can't write at once: a leader must
+    /// give up before its lease can be taken, and must have time to retry first.
     ///
     /// # Errors
-    /// When the periods of the configuration file don't fit together.
+    /// When the periods in the configuration file are inconsistent.
     pub fn check_election(&self) -> anyhow::Result<()> {
         let Election { lease_duration, renew_deadline, retry_period, disabled, .. } = self.election();
         if disabled {
             return Ok(());
         }
-        // A Lease says it in seconds.
+        // A Lease stores its duration in whole seconds.
         if Duration::from_secs(lease_duration.as_secs()) <= renew_deadline {
             bail!(
                 "provider.kubernetes.leaderElection: leaseDuration {lease_duration:?} must be longer than renewDeadline \
@@ -204,8 +205,8 @@ impl ClusterSettings {
     }
 }
 
-/// A client whose requests all come to an end: the API server may vanish without closing a connection. It tries nothing
-/// again by itself: whoever asks knows how soon to, and what to say meanwhile.
+/// A client with a timeout on every request, since the API server may vanish without closing the connection. It never
+/// retries: callers choose their own backoff and error reporting.
 fn connect(mut config: kube::Config, limit: Duration) -> kube::Result<Client> {
     config.connect_timeout = Some(CONNECT);
     config.read_timeout = Some(LONGEST_SILENCE);

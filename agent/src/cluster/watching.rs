@@ -1,4 +1,4 @@
-//! How the API server is watched: how long one request lasts, and how soon one that fails is tried again.
+//! Timeouts and retry backoff for watches.
 
 use std::collections::hash_map::RandomState;
 use std::fmt::Debug;
@@ -13,24 +13,23 @@ use serde::de::DeserializeOwned;
 
 use crate::program::backoff::Backoff;
 
-/// How long one request watches, in seconds. A connection that died without a word is noticed 5 seconds later.
+/// The timeout of one watch request, in seconds. A connection that died silently is noticed 5 seconds after it.
 const WATCH_SECONDS: u32 = 120;
-/// After how long without a word a connection is given up: later than a watch gives itself up, which is silent for as
-/// long as nothing changes.
+/// The read timeout of a connection. It exceeds the watch timeout, since a watch is idle while nothing changes.
 pub(crate) const LONGEST_SILENCE: Duration = Duration::from_secs(150);
-/// How long to wait before an attempt after the first failure.
+/// The initial backoff.
 const FIRST_RETRY: Duration = Duration::from_millis(100);
-/// How long at most: an API server that comes back is noticed that soon.
+/// The maximum backoff, and so how soon a recovered API server is noticed.
 const LAST_RETRY: Duration = Duration::from_secs(2);
-/// After so long without a failure the next one is a first one.
+/// The backoff resets after this long without a failure.
 const FORGET: Duration = Duration::from_secs(10);
 
-/// A watch of everything. Whoever wants less says so.
+/// The default watch configuration, without selectors. Callers add their own.
 pub(crate) fn config() -> watcher::Config {
     watcher::Config::default().timeout(WATCH_SECONDS)
 }
 
-/// Watches for ever. Each error is told, and the attempt after it waits, longer while there are more.
+/// Watches forever. Yields each error, then retries with increasing backoff.
 pub(crate) fn follow<K>(
     api: Api<K>,
     config: watcher::Config,
@@ -41,7 +40,7 @@ where
     StreamBackoff::new(watcher(api, config), Retries::default())
 }
 
-/// How soon a watch that fails is tried again.
+/// The retry backoff of a watch.
 #[derive(Debug)]
 pub(crate) struct Retries {
     backoff: Backoff,
@@ -74,13 +73,14 @@ impl Iterator for Retries {
 }
 
 impl WatchBackoff for Retries {
-    /// Only time makes a failure a first one: that a list begins counts as success here, and nobody has been asked yet.
+    /// Does nothing: only time resets the backoff. The start of a list counts as a success here, although no request
+    /// has been sent yet.
     fn reset(&mut self) {}
 }
 
-/// Up to half as long again, so that all watches don't knock at once.
+/// Adds up to 50% to `delay`, so that watches don't all retry at once.
 fn with_jitter(delay: Duration) -> Duration {
-    // The keys of a hasher are the randomness the standard library has.
+    // Hasher keys are the standard library's only source of randomness.
     let random = RandomState::new().hash_one(()) % 1000;
     let share = u32::try_from(random).unwrap_or_default();
     delay + delay * share / 2000

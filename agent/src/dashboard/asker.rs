@@ -1,4 +1,4 @@
-//! Who asks for a page, and what the API answers them: the same as it answers `kubectl gateway`.
+//! Calls the API with the credentials of a page request, so that pages get the same responses as `kubectl gateway`.
 
 use std::convert::Infallible;
 
@@ -15,9 +15,9 @@ use super::frame::{Tab, frame};
 use crate::access::Visitor;
 use crate::api::explain_service::ExplainService;
 
-/// One who asks for a page.
+/// The caller who requests a page.
 pub(super) struct Asker {
-    /// Whom their questions go to.
+    /// The service that handles their API requests.
     pub(super) service: ExplainService,
     metadata: MetadataMap,
     extensions: Extensions,
@@ -36,18 +36,18 @@ impl FromRequestParts<ExplainService> for Asker {
 }
 
 impl Asker {
-    /// Who they are, where a page needs more than answers of the API.
+    /// Authenticates the caller, for pages that need more than API responses.
     pub(super) async fn visitor(&self) -> Result<Visitor, Status> {
         self.service.access.visitor(&self.metadata, &self.extensions).await
     }
 
-    /// A question of theirs, with what proves who they are.
+    /// Wraps `question` in an API request with the caller's credentials.
     pub(super) fn asks<T>(&self, question: T) -> Request<T> {
         Request::from_parts(self.metadata.clone(), self.extensions.clone(), question)
     }
 }
 
-/// Why there is no page, told on one.
+/// An error, rendered as a page.
 pub(super) struct Refused(Status);
 
 impl From<Status> for Refused {
@@ -71,7 +71,7 @@ impl IntoResponse for Refused {
     }
 }
 
-/// A document of an answer.
+/// Parses a JSON document from an API response.
 pub(super) fn read<T: DeserializeOwned>(document: &[u8]) -> Result<T, Refused> {
     let unread = |error| Status::internal(format!("the answer can't be read: {error}"));
     Ok(serde_json::from_slice(document).map_err(unread)?)

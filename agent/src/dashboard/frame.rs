@@ -1,4 +1,4 @@
-//! What every page has: its head, the way to the others, and the look of a state.
+//! The layout common to all pages: head, navigation and state badges.
 
 use axum::response::Html;
 use form_urlencoded::Serializer;
@@ -7,7 +7,7 @@ use gateway_shared::explain::report::{LayerName, Subject};
 use gateway_shared::explain::status::State;
 use maud::{DOCTYPE, Markup, html};
 
-/// The pages that can be gone to from every page.
+/// The tabs of the navigation bar.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tab {
     Objects,
@@ -70,14 +70,14 @@ pub(super) fn link(page: &str, parameters: &[(&str, &str)]) -> String {
     }
 }
 
-/// Where an object has its page; none where it is of a kind that nothing is asked about, such as a Service or a file.
+/// The URL of an object's page; `None` for kinds that can't be explained, such as a Service or a file.
 pub(super) fn to_object(object: &Subject) -> Option<String> {
     let Subject { kind, namespace, name, generation: _, origin: _ } = object;
     Kind::parse(kind)?;
     Some(link("object", &[("kind", kind), ("namespace", namespace), ("name", name)]))
 }
 
-/// An object, which leads to its page.
+/// An object's name, linked to its page.
 pub(super) fn named(object: &Subject) -> Markup {
     html! { @if let Some(to) = to_object(object) { a href=(to) { (object) } } @else { (object) } }
 }
@@ -92,12 +92,12 @@ pub(super) fn mark(class: &str, sign: &str, word: &str) -> Markup {
     html! { span class={ "state " (class) } { span aria-hidden="true" { (sign) } " " (word) } }
 }
 
-/// The code of a finding, which leads to what is known of it.
+/// A finding's code, linked to its catalogue entry.
 pub(super) fn code(code: &str) -> Markup {
     html! { a.code href=(link("finding", &[("code", code)])) { (code) } }
 }
 
-/// What isn't shown since the reader may not read it.
+/// A note about what is hidden because the user may not read it.
 pub(super) fn hidden(what: &[String]) -> Markup {
     html! {
         @if !what.is_empty() {

@@ -1,8 +1,9 @@
-//! Pages for a browser: what `status`, `explain`, `graph`, `proxies` and `trace` say, made here from the same answers.
+//! The dashboard: the output of `status`, `explain`, `graph`, `proxies` and `trace`, rendered as HTML from the same API
+//! responses.
 //!
-//! They are served beside the API, to callers that prove who they are in the same way, so a page shows what its reader may
-//! read. A browser can't do that, nor speak what this port speaks: `kubectl gateway dashboard` stands between, with the rights
-//! of who runs it. Nothing here changes anything.
+//! The pages are served on the API's port with the same authentication, so a page shows only what its user may read. A
+//! browser can't authenticate that way or speak this port's protocol, so `kubectl gateway dashboard` proxies for it,
+//! with the permissions of the user who runs it. All pages are read-only.
 
 mod asker;
 mod finding;
@@ -26,8 +27,7 @@ use self::asker::Refused;
 use self::recorder::Recorder;
 use crate::api::explain_service::ExplainService;
 
-/// What each answer tells the browser: take nothing from elsewhere, run nothing that stands in the page, keep nothing, and let
-/// nobody put the page into theirs.
+/// Security headers for every response: no third-party resources, no inline scripts, no caching, no framing.
 const PROTECTION: [(HeaderName, &str); 7] = [
     (
         header::CONTENT_SECURITY_POLICY,
@@ -42,7 +42,7 @@ const PROTECTION: [(HeaderName, &str); 7] = [
     (HeaderName::from_static("cross-origin-resource-policy"), "same-origin"),
 ];
 
-/// The pages. All stand in one folder and name each other without it, so that whoever passes them on may give it another name.
+/// The pages. They share one directory and use relative links, so that a proxy can serve them under another path.
 pub fn pages(service: ExplainService) -> Router {
     let pages = Router::new()
         .route("/", get(objects::page))

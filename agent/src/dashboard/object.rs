@@ -1,4 +1,4 @@
-//! One object: the layers it passes, what is wrong in them and what mends it, and what it hangs on.
+//! The page of one object: its layers, their findings and fixes, and related objects.
 
 use axum::extract::Query;
 use axum::response::Html;
@@ -23,7 +23,7 @@ pub(super) struct Wanted {
     #[serde(default)]
     namespace: String,
     name: String,
-    /// Whether to look on behind the first broken layer.
+    /// Whether to continue past the first broken layer.
     #[serde(default)]
     all: bool,
 }
@@ -69,7 +69,7 @@ fn verdict_in_words(verdict: Verdict) -> Markup {
     }
 }
 
-/// A layer with what is known there.
+/// A layer with its evidence and findings.
 fn layer(layer: &Layer, report: &Report) -> Markup {
     let Layer { name, verdict, summary, evidence, findings } = layer;
     let (class, sign, word) = match verdict {
@@ -137,7 +137,7 @@ fn policy(effective: &EffectivePolicy) -> Markup {
     }
 }
 
-/// A text whose parts between backquotes are to be typed as they are.
+/// Renders `text` with the parts in backticks as code.
 pub(super) fn with_code(text: &str) -> Markup {
     html! {
         @for (index, part) in text.split('`').enumerate() {
@@ -146,7 +146,7 @@ pub(super) fn with_code(text: &str) -> Markup {
     }
 }
 
-/// What an object is called in one fleet.
+/// An object's Envoy resource names in one fleet.
 fn names(became: &Became) -> Markup {
     let Became { fleet, listeners, route_configurations, virtual_hosts, clusters } = became;
     let kinds =

@@ -14,10 +14,10 @@ use serde::Deserialize;
 use super::asker::{Asker, Refused, read};
 use super::frame::{Tab, code, frame, hidden, link, state, to_object};
 
-/// So many rows are shown; who looks for others says what for.
+/// The maximum number of rows shown. The filter finds the others.
 const SHOWN: usize = 200;
 
-/// Which objects are looked for.
+/// The filter, from the query string.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Wanted {
@@ -84,7 +84,7 @@ fn called(object: &Subject) -> Markup {
     }
 }
 
-/// How many objects are in which state, each a way to see those alone.
+/// The number of objects in each state, each a link that filters by that state.
 fn sums(rows: &[Row], wanted: &Wanted) -> Markup {
     let mut worst: BTreeMap<&Subject, State> = BTreeMap::new();
     for row in rows {

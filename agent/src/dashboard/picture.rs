@@ -1,4 +1,4 @@
-//! What hangs on what: a picture where there is room for one, else the same as a list.
+//! The object graph: a picture in wide windows, a nested list in narrow ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use serde::Deserialize;
 use super::asker::{Asker, Refused, read};
 use super::frame::{Tab, code, frame, hidden, state, to_object};
 
-/// So many of each tier are shown one by one.
+/// How many nodes of each tier are shown individually.
 pub(super) const SHOWN: u32 = 30;
 
 /// What the picture is of.
@@ -43,7 +43,7 @@ pub(super) async fn page(asker: Asker, Query(wanted): Query<Wanted>) -> Result<H
     Ok(frame("Picture", Tab::Picture, &content))
 }
 
-/// Nodes lead to the pages of their objects.
+/// Links nodes to the pages of their objects.
 struct ToObjects;
 
 impl Leads for ToObjects {
@@ -52,7 +52,7 @@ impl Leads for ToObjects {
     }
 }
 
-/// The graph for wide and for narrow windows; only one of both is there for anybody.
+/// The graph for both wide and narrow windows; only one of the two is displayed.
 pub(super) fn figure(graph: &Graph) -> Markup {
     html! {
         div.picture { (PreEscaped(inline(graph, &ToObjects))) }
@@ -60,7 +60,7 @@ pub(super) fn figure(graph: &Graph) -> Markup {
     }
 }
 
-/// The graph as lists in lists. What hangs on several stands below the first.
+/// The graph as nested lists. A node with several parents appears under the first.
 fn outline(graph: &Graph) -> Markup {
     let nodes = graph.by_id();
     let mut below: BTreeMap<&str, Vec<&Node>> = BTreeMap::new();

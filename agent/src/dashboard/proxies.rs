@@ -1,4 +1,4 @@
-//! The fleets: whether each proxy has what it should have, type by type.
+//! The proxies page: whether each proxy is up to date, per xDS resource type.
 
 use axum::response::Html;
 use gateway_shared::explain::proxies::{Proxy, ProxyList, ProxyState, ServedType};

@@ -1,4 +1,4 @@
-//! What proxies counted lately. It is asked for while somebody looks, and for a while after; nobody is asked for what nobody sees.
+//! Records recent traffic. Proxy stats are only polled while the traffic page is being viewed, and for a while after.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,10 +15,10 @@ use crate::evidence::traffic::{Counting, counted};
 const STEP: Duration = Duration::from_secs(10);
 const STEPS: usize = 90;
 
-/// How long counting goes on when nobody looks any more.
+/// How long polling continues after the last page view.
 const PATIENCE: Duration = Duration::from_mins(5);
 
-/// Counts while somebody looks.
+/// Polls proxy stats while the traffic page is being viewed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Recorder(Arc<Mutex<Recording>>);
 
@@ -26,12 +26,12 @@ pub(super) struct Recorder(Arc<Mutex<Recording>>);
 struct Recording {
     steps: VecDeque<Arc<Traffic>>,
     looked: Option<Instant>,
-    /// It ends when the pages do.
+    /// The polling task, aborted when the pages are dropped.
     counting: Option<AbortOnDropHandle<()>>,
 }
 
 impl Recorder {
-    /// The last steps, oldest first; none yet for who looks first.
+    /// The recorded steps, oldest first. The first view starts the recording and gets none.
     pub(super) fn look(&self, service: &ExplainService) -> Vec<Arc<Traffic>> {
         let mut recording = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         recording.looked = Some(Instant::now());
@@ -44,7 +44,7 @@ impl Recorder {
     }
 }
 
-/// Counts step by step until nobody has looked for a while.
+/// Records one step per interval, until the page hasn't been viewed for a while.
 async fn count(recording: std::sync::Weak<Mutex<Recording>>, service: ExplainService) {
     let mut counting = Counting::default();
     let mut last: Option<Sample> = None;

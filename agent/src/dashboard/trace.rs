@@ -1,4 +1,4 @@
-//! A request to be followed: what takes it, and what answers it. It is never sent.
+//! The trace page: which Route matches a request, and what responds to it. The request is never sent.
 
 use axum::body::Bytes;
 use axum::response::Html;
@@ -15,7 +15,8 @@ use super::object::with_code;
 
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 
-/// The request, as it is typed. It comes in a body, not in an address: headers hold secrets, and browsers remember addresses.
+/// The form's input. It is sent in the body, not the URL: headers may hold secrets, and browsers keep URLs in their
+/// history.
 #[derive(Debug, Default)]
 struct Typed {
     method: String,
@@ -48,7 +49,7 @@ pub(super) async fn page(asker: Asker, body: Bytes) -> Result<Html<String>, Refu
     let typed = Typed::read(&body);
     let content = match follow(&asker, &typed).await {
         Ok(trace) => html! { (form(&typed, None)) (found(&trace)) },
-        // What is wrong with the question is said where it is asked.
+        // Validation errors are shown in the form.
         Err(status) if status.code() == tonic::Code::InvalidArgument => form(&typed, Some(status.message())),
         Err(status) => return Err(status.into()),
     };

@@ -21,7 +21,7 @@ use crate::evidence::traffic::counted;
 const WIDTH: usize = 180;
 const HEIGHT: u64 = 24;
 
-/// What passed one place, step by step.
+/// The traffic of one place, as a time series.
 struct Course<'t> {
     unit: Unit,
     steps: Vec<Option<&'t Flow>>,
@@ -44,7 +44,7 @@ pub(super) async fn page(asker: Asker, Extension(recorder): Extension<Recorder>)
 
 fn content(steps: &[Arc<Traffic>], seen: &BTreeSet<&Subject>, left_out: &[String]) -> Markup {
     let seconds = steps.iter().map(|step| step.milliseconds).sum::<u64>() / 1000;
-    // They are of anybody's Gateways.
+    // Unresponsive proxies may belong to any Gateway, so they are only listed if nothing is hidden from the user.
     let unknown: Vec<&Silent> =
         steps.last().filter(|_| left_out.is_empty()).map(|step| step.unknown.iter().collect()).unwrap_or_default();
     html! {
@@ -61,7 +61,7 @@ fn content(steps: &[Arc<Traffic>], seen: &BTreeSet<&Subject>, left_out: &[String
     }
 }
 
-/// What passed each place that is seen, those with errors first.
+/// The time series of each place whose object is in `seen`, most errors first.
 fn courses<'t>(
     steps: &'t [Arc<Traffic>],
     seen: &BTreeSet<&Subject>,
@@ -128,7 +128,7 @@ fn line(place: &Place, course: &Course<'_>) -> Markup {
     }
 }
 
-/// A bar a step: what went well, and on top of it what didn't.
+/// A bar chart with one bar per step: successes, with errors stacked on top.
 fn chart(course: &Course<'_>, words: &str) -> String {
     let highest = course.steps.iter().flatten().map(|flow| flow.count).max().unwrap_or_default().max(1);
     let height = |count: u64| (count.saturating_mul(HEIGHT)).div_ceil(highest).min(HEIGHT);

@@ -1,4 +1,4 @@
-//! What is to be said of fleets, and on which object: pure, but for the time that callers bring.
+//! Decides which Events to emit, and on which objects. Pure: callers pass in the time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,15 +23,15 @@ use crate::xds::ledger::NodeDelivery;
 
 /// The longest note of an Event, in bytes (the API's limit is 1024).
 const NOTE_LIMIT: usize = 1000;
-/// When the same is said again, should it still be so: Events are kept for an hour.
+/// How often an Event is repeated while its problem lasts. Events are kept for an hour.
 const AGAIN: Duration = Duration::from_mins(50);
-/// How long something that is over is remembered, so that what comes and goes isn't said each time.
+/// How long a resolved complaint is remembered, so that a flapping one isn't reported each time.
 const REMEMBERED: Duration = Duration::from_mins(10);
-/// How much is said in one [`WINDOW`].
+/// The maximum number of complaints reported in one [`WINDOW`].
 const AT_MOST: usize = 20;
 const WINDOW: Duration = Duration::from_mins(1);
 
-/// Something about a fleet that its owners should hear of.
+/// A problem to report as an Event.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Complaint {
     /// A proxy rejected what it was sent.
@@ -40,7 +40,7 @@ pub(super) enum Complaint {
         kind: ResourceType,
         /// The resource; `None` when Envoy didn't name one.
         resource: Option<Arc<str>>,
-        /// Envoy's words.
+        /// Envoy's error message.
         text: Arc<str>,
     },
     /// The newer configuration isn't served at all.
@@ -49,21 +49,21 @@ pub(super) enum Complaint {
         /// What is wrong with it.
         text: Arc<str>,
     },
-    /// An object isn't done as it is written.
+    /// An object isn't enforced as written.
     NotDone {
         object: WrittenId,
-        /// What of it isn't.
+        /// Which part of it isn't.
         text: Arc<str>,
     },
 }
 
-/// What there is to complain of as long as the translation is the same: one replica says it.
+/// The complaints that depend only on the translation. Only the leader reports them.
 pub(super) fn of_objects(outcome: &Outcome) -> BTreeSet<Complaint> {
     let found = not_done(&outcome.resources, &outcome.translation).into_iter();
     found.map(|(object, text)| Complaint::NotDone { object, text: text.into() }).collect()
 }
 
-/// The policies of ours whose limits nobody counts, since no rate limit service is connected.
+/// Complaints for our policies whose global rate limits aren't enforced, because no rate limit service is connected.
 pub(super) fn uncounted(outcome: &Outcome, facts: &RateLimitFacts) -> BTreeSet<Complaint> {
     let consequence = if facts.fail_closed { "get status 500" } else { "pass uncounted" };
     let text: Arc<str> =
@@ -74,7 +74,8 @@ pub(super) fn uncounted(outcome: &Outcome, facts: &RateLimitFacts) -> BTreeSet<C
     limiting.map(|object| Complaint::NotDone { object: object.id.clone(), text: Arc::clone(&text) }).collect()
 }
 
-/// All there is to complain of. What is held back is the same for every replica: only one of them, `leads`, says it.
+/// Complaints about rejected and held back configuration. The latter are the same on every replica, so only the leader
+/// (`leads`) reports them.
 pub(super) fn complaints(nodes: &[NodeDelivery], outcome: &Outcome, leads: bool) -> BTreeSet<Complaint> {
     let mut complaints = BTreeSet::new();
     for node in nodes {
@@ -101,7 +102,7 @@ pub(super) fn complaints(nodes: &[NodeDelivery], outcome: &Outcome, leads: bool)
     complaints
 }
 
-/// What is to be said on one object.
+/// An Event to emit on one object.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Notice {
     pub(super) on: ObjectReference,
@@ -110,7 +111,8 @@ pub(super) struct Notice {
 }
 
 impl Complaint {
-    /// Where it is said: on the object that caused it, if that can be proven, else on the Gateways of the fleet.
+    /// The Events for this complaint: on the object that caused it, if that can be proven, else on the fleet's
+    /// Gateways.
     pub(super) fn notices(&self, outcome: &Outcome) -> Vec<Notice> {
         let (ir_key, reason, note) = match self {
             Self::Rejected { ir_key, kind, resource, text } => {
@@ -130,7 +132,7 @@ impl Complaint {
                 let uid = found.and_then(|found| found.metadata.uid.as_deref());
                 let mut on = reference(object.kind.names(), &object.key, uid);
                 if let Some((_, kind, name)) = of_extension_key(&object.key) {
-                    // One for an extension server says itself what it is.
+                    // An object of an extension server kind carries its own API version and kind.
                     let version = found.and_then(|found| found.spec.get("apiVersion")?.as_str());
                     on.api_version = version.map(str::to_owned);
                     (on.kind, on.name) = (Some(kind.to_owned()), Some(name.to_owned()));
@@ -148,7 +150,7 @@ impl Complaint {
     }
 }
 
-/// The object whose words Envoy repeats.
+/// The object that Envoy's error message is proven to quote.
 fn cause(outcome: &Outcome, ir_key: &str, text: &str) -> Option<ObjectReference> {
     let sources = Sources::default();
     let facts = Facts::new(outcome, &sources, None);
@@ -185,16 +187,16 @@ fn within_limit(mut note: String) -> String {
     note
 }
 
-/// What was said, so that it isn't said all the time.
+/// Deduplicates and rate-limits complaints.
 #[derive(Debug, Default)]
 pub(super) struct Said {
-    /// When it was said, and when it was last so.
+    /// When each complaint was last reported, and when it was last observed.
     said: BTreeMap<Complaint, (Instant, Instant)>,
     window: Option<(Instant, usize)>,
 }
 
 impl Said {
-    /// What is new among what there is to complain of at `now`; the rest of too much comes later.
+    /// The `complaints` that are due to be reported at `now`. Those over the rate limit are left for a later call.
     pub(super) fn fresh(&mut self, complaints: BTreeSet<Complaint>, now: Instant) -> Vec<Complaint> {
         let mut fresh = Vec::new();
         for complaint in complaints {

@@ -1,5 +1,5 @@
-//! Events on objects whose configuration a proxy rejects or that can't be served: what a person sees in
-//! `kubectl describe` (design §6 rules 14 and 20). Each replica tells of the proxies it serves itself.
+//! Emits Events, as shown by `kubectl describe`, on objects whose configuration a proxy rejects or that can't be served
+//! (design §6 rules 14 and 20). Each replica reports on the proxies connected to it.
 
 mod complaint;
 
@@ -19,14 +19,14 @@ use crate::translation::{Latest, Translated};
 use crate::xds::ledger::Ledger;
 use complaint::{Complaint, Notice, Said, complaints};
 
-/// How often it is looked whether there is something to be said.
+/// How often to check for new complaints.
 const PERIOD: Duration = Duration::from_secs(2);
-/// How often the rate limit service is asked for, which other agents may know of.
+/// How often to check whether the rate limit service is connected, which may query other agents.
 const SERVICE_PERIOD: Duration = Duration::from_secs(15);
-/// What is done when configuration goes to proxies, as Events name it.
+/// The `action` of our Events: sending configuration to proxies.
 const ACTION: &str = "Configure";
 
-/// Everything one reads who writes Events.
+/// The Event writer and its inputs.
 pub struct Events {
     /// The API server.
     pub client: Client,
@@ -40,7 +40,7 @@ pub struct Events {
     pub latest: Latest,
     /// What was delivered to proxies.
     pub ledger: Ledger,
-    /// Who knows of the rate limit service; `None` where there is none.
+    /// The state of the rate limit service; `None` if there is none.
     pub rate_limits: Option<RateLimits>,
 }
 
@@ -73,7 +73,7 @@ impl Events {
             }
             for complaint in said.fresh(complaints, Instant::now()) {
                 let outcome = Arc::clone(&translated.outcome);
-                // Looking for who caused it reads every route.
+                // Finding the object that caused it scans every route.
                 let notices = tokio::task::spawn_blocking(move || complaint.notices(&outcome)).await;
                 for notice in notices.unwrap_or_default() {
                     say(&recorder, notice, &mut failed).await;
@@ -83,7 +83,7 @@ impl Events {
     }
 }
 
-/// Writes one Event; says once when that isn't possible.
+/// Writes one Event. Of consecutive failures, only the first is logged.
 async fn say(recorder: &Recorder, notice: Notice, failed: &mut bool) {
     let Notice { on, reason, note } = notice;
     info!(kind = on.kind, namespace = on.namespace, name = on.name, reason, "{note}");

@@ -1,4 +1,4 @@
-//! An open connection to one Envoy's admin interface, over which several questions are asked.
+//! A connection to one Envoy's admin interface, reused for several requests.
 
 use std::fmt::Write as _;
 
@@ -13,16 +13,17 @@ use kube::api::Portforwarder;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-/// The most that is read of one answer, in bytes.
+/// The maximum size of a response, in bytes.
 const BYTES: usize = 64 * 1024 * 1024;
 
-/// The same where it is read as it comes. Clusters with two endpoints take about 3 kB each.
+/// The maximum size of a streamed response. Clusters with two endpoints take about 3 kB each.
 const STREAMED_BYTES: usize = 2 * BYTES;
 
-/// How many resources are asked for by name; for more of them all are asked for. A question has to fit into a request.
+/// The maximum number of resources to request by name, since the names must fit into the request. Above it, all
+/// resources are requested.
 pub(super) const BY_NAME: usize = 50;
 
-/// A port that is forwarded as long as this lives.
+/// A port-forward that ends when this is dropped.
 pub(super) struct Forwarding(Portforwarder);
 
 impl Forwarding {
@@ -41,15 +42,15 @@ impl Drop for Forwarding {
 /// An open connection to an admin interface.
 pub(super) struct Admin {
     sender: SendRequest<Empty<Bytes>>,
-    /// What has to live as long.
+    /// Keeps the port-forward alive as long as the connection.
     _forwarding: Option<Forwarding>,
 }
 
 impl Admin {
-    /// Speaks with the Envoy at the other end of `stream`.
+    /// Opens an HTTP connection to the Envoy at the other end of `stream`.
     ///
     /// # Errors
-    /// What went wrong, in words.
+    /// Why the handshake failed.
     pub(super) async fn open<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
         stream: S,
         forwarding: Option<Forwarding>,
@@ -63,16 +64,16 @@ impl Admin {
     /// The JSON document at `path`.
     ///
     /// # Errors
-    /// When there is no answer, or it is none that can be used.
+    /// When the request fails, or the response can't be parsed.
     pub(super) async fn json<T: DeserializeOwned>(&mut self, path: &str) -> Result<T, String> {
         let body = whole(self.request(Method::GET, path).await?).await?;
         serde_json::from_slice(&body).map_err(|error| format!("no JSON from {path}: {error}"))
     }
 
-    /// Hands the lines of the text at `path` to `each`, as they come.
+    /// Streams the text at `path` to `each`, line by line.
     ///
     /// # Errors
-    /// When there is no answer, or it breaks off.
+    /// When the request fails, or the response is cut off.
     pub(super) async fn lines(&mut self, path: &str, mut each: impl FnMut(&str)) -> Result<(), String> {
         let mut body = Limited::new(self.request(Method::GET, path).await?, STREAMED_BYTES);
         let mut unread = Vec::new();
@@ -86,10 +87,10 @@ impl Admin {
         Ok(())
     }
 
-    /// Has Envoy do what `path` says; returns what it answers.
+    /// Sends a POST to `path` and returns the response body.
     ///
     /// # Errors
-    /// When there is no answer, or it refuses.
+    /// When the request fails, or Envoy rejects it.
     pub(super) async fn post(&mut self, path: &str) -> Result<String, String> {
         Ok(String::from_utf8_lossy(&whole(self.request(Method::POST, path).await?).await?).into_owned())
     }
@@ -117,12 +118,12 @@ fn broke_off(error: &hyper::Error) -> String {
     format!("the connection broke off: {error}")
 }
 
-/// The question that begins with `question`, for these clusters alone.
+/// Appends to the path `question` a regex that matches exactly these names.
 pub(super) fn by_name<'n>(question: &str, names: impl Iterator<Item = &'n str>) -> String {
     format!("{question}%5E({})%24", any_of(names))
 }
 
-/// An expression, as it stands in a request, that means any of these names.
+/// A URL-encoded regex that matches any of these names.
 pub(super) fn any_of<'n>(names: impl Iterator<Item = &'n str>) -> String {
     let mut path = String::new();
     for (index, name) in names.enumerate() {
@@ -133,7 +134,7 @@ pub(super) fn any_of<'n>(names: impl Iterator<Item = &'n str>) -> String {
             match byte {
                 b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'/' | b'-' | b'_' => path.push(char::from(byte)),
                 _ => {
-                    // Anything else is meant literally, not as part of the expression.
+                    // Escape all other characters, so that the regex matches them literally.
                     let escape = if byte.is_ascii() { "%5C" } else { "" };
                     // Writing to a String never fails.
                     let _ = write!(path, "{escape}%{byte:02X}");

@@ -1,5 +1,5 @@
-//! What Envoy says of its clusters and their endpoints. It is asked for as text, which it writes three times as fast as JSON, and
-//! which is read as it comes: 5,000 clusters are 15 MB.
+//! Parses Envoy's `/clusters` output. It uses the text format, which Envoy writes three times as fast as JSON, and
+//! parses it as a stream: 5,000 clusters are 15 MB.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
@@ -29,19 +29,19 @@ struct HostStatus {
     address: String,
     region: String,
     counts: Counts,
-    /// Whether discovery says that it is fit for requests.
+    /// Whether EDS reports it as healthy.
     is_ready: bool,
-    /// What Envoy's own checks hold against it, in words.
+    /// The health flags that Envoy's own checks set, as text.
     failed: Vec<String>,
 }
 
 impl Statuses {
-    /// Asks for all of them.
+    /// Fetches all clusters.
     pub(super) async fn all(admin: &mut Admin) -> Result<Self, String> {
         Self::at(admin, "/clusters").await
     }
 
-    /// Asks for those of these `names`, at least.
+    /// Fetches the clusters in `names`, and possibly others.
     pub(super) async fn named(admin: &mut Admin, names: &BTreeSet<String>) -> Result<Self, String> {
         if names.len() > BY_NAME {
             return Self::all(admin).await;
@@ -56,7 +56,7 @@ impl Statuses {
         Ok(statuses)
     }
 
-    /// Takes in `CLUSTER::FIELD::VALUE` or `CLUSTER::ADDRESS::FIELD::VALUE`.
+    /// Parses a line: `CLUSTER::FIELD::VALUE` or `CLUSTER::ADDRESS::FIELD::VALUE`.
     fn read(&mut self, line: &str) {
         if let Some(cluster) = self.clusters.last_mut()
             && let Some(rest) = line.strip_prefix(cluster.name.as_str()).and_then(|rest| rest.strip_prefix("::"))
@@ -82,8 +82,8 @@ impl Statuses {
         Some(cluster.hosts.iter().map(|host| host.counts.requests).sum())
     }
 
-    /// The endpoints of clusters that were served, as Envoy sees them: by cluster, then with region and address, and what is
-    /// wrong with those that get no requests.
+    /// The endpoints of dynamic clusters as Envoy sees them, by cluster: region, address and, for those that get no
+    /// requests, the reason.
     pub(super) fn endpoints(self) -> BTreeMap<String, Vec<(String, String, String)>> {
         let one = |HostStatus { address, region, counts: _, is_ready, failed }| {
             (region, address, if failed.is_empty() && !is_ready { "not ready".to_owned() } else { failed.join(", ") })
@@ -92,13 +92,13 @@ impl Statuses {
         served.map(|cluster| (cluster.name, cluster.hosts.into_iter().map(one).collect())).collect()
     }
 
-    /// What was sent to the endpoints of `clusters`, by the region that discovery says of them.
+    /// Request counts for the endpoints of `clusters`, by their EDS locality region.
     pub(super) fn regions(&self, clusters: &BTreeSet<String>) -> BTreeMap<String, BTreeMap<String, traffic::Counts>> {
         let wanted = self.clusters.iter().filter(|cluster| clusters.contains(&cluster.name));
         let regions = |cluster: &ClusterStatus| {
             let mut regions: BTreeMap<String, traffic::Counts> = BTreeMap::new();
             for host in &cluster.hosts {
-                // A request without a connection counts nowhere but here.
+                // A request whose connection failed is only counted in `refused`.
                 let Counts { refused, open: _, requests, good: _, bad } = host.counts;
                 let (total, failed) = (requests.saturating_add(refused), bad.saturating_add(refused));
                 let counts = traffic::Counts { total, failed, ..traffic::Counts::default() };
@@ -109,7 +109,7 @@ impl Statuses {
         wanted.map(|cluster| (cluster.name.clone(), regions(cluster))).collect()
     }
 
-    /// The endpoints that something is wrong with though discovery calls them ready.
+    /// The endpoints that are failing although EDS reports them as healthy.
     pub(super) fn ailing(&self, node: &str, memory: &Mutex<Memory>) -> Vec<Ailing> {
         let mut memory = memory.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
@@ -132,7 +132,7 @@ impl ClusterStatus {
         self.added_via_api |= line == "added_via_api::true";
         let Some((address, rest)) = split(line) else { return };
         let Some((field, value)) = split(rest) else { return };
-        // Each begins with this. Its address doesn't tell: two backends may have one endpoint.
+        // This field starts a new host. The address can't be used for that: two backends may share an endpoint.
         if field == "cx_active" {
             self.hosts.push(HostStatus { address: address.to_owned(), ..HostStatus::default() });
         }
@@ -173,7 +173,7 @@ impl HostStatus {
     }
 }
 
-/// What stands before and behind the first `::` that is no part of an IPv6 address.
+/// Splits at the first `::` that isn't part of an IPv6 address.
 fn split(text: &str) -> Option<(&str, &str)> {
     let bytes = text.as_bytes();
     let mut at = if bytes.first() == Some(&b'[') { text.find(']')? } else { 0 };

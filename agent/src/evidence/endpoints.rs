@@ -1,7 +1,6 @@
-//! Which endpoints are dead though discovery calls them healthy, read from what Envoy counts for each.
+//! Detects endpoints that are dead although EDS reports them as healthy, from Envoy's per-host counters.
 //!
-//! Counters say how often something happened and never when. So what was counted before is remembered, and what
-//! happened since decides.
+//! Counters have no timestamps. So the previous values are kept, and the change since then decides.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher as _, RandomState};
@@ -9,10 +8,10 @@ use std::time::{Duration, Instant};
 
 use gateway_shared::explain::facts::evidence::Ailment;
 
-/// How long counts are remembered. An endpoint nobody asks about for so long begins anew.
+/// How long previous counters are kept. An endpoint that isn't queried for this long starts over.
 const REMEMBERED: Duration = Duration::from_secs(60 * 60);
 
-/// The most endpoints that are remembered, over all proxies. Beyond it, what was seen longest ago is forgotten.
+/// The maximum number of endpoints kept, over all proxies. Beyond it, the least recently seen are evicted.
 const REMEMBERED_AT_MOST: usize = 100_000;
 
 /// What one Envoy counted for one endpoint.
@@ -26,11 +25,11 @@ pub(super) struct Counts {
     pub(super) requests: u64,
     /// Requests that were answered, and not with a status of 500 or more.
     pub(super) good: u64,
-    /// Requests that were answered with such a status, too late or not at all.
+    /// Requests that got a status of 500 or more, timed out, or got no response.
     pub(super) bad: u64,
 }
 
-/// What was seen of endpoints before.
+/// The previous counters of endpoints.
 #[derive(Debug, Default)]
 pub(super) struct Memory {
     hasher: RandomState,
@@ -41,13 +40,13 @@ pub(super) struct Memory {
 struct Seen {
     at: Instant,
     counts: Counts,
-    /// Since when nothing but failures was seen, and how many there had been by then.
+    /// When the current run of connection failures began, and the failure count at that time.
     refuses: Option<(Instant, u64)>,
     unsure: bool,
 }
 
 impl Memory {
-    /// What ails the endpoint `address` of `cluster`, of which `node` counted this.
+    /// Diagnoses the endpoint `address` of `cluster` from the counters of the proxy `node`.
     pub(super) fn judge(
         &mut self,
         (node, cluster, address): (&str, &str, &str),
@@ -55,7 +54,7 @@ impl Memory {
         now: Instant,
     ) -> Option<Ailment> {
         let key = self.hasher.hash_one((node, cluster, address));
-        // An Envoy that started anew counts anew.
+        // A restarted Envoy resets its counters.
         let earlier = self.seen.get(&key).filter(|it| {
             it.counts.requests <= counts.requests && it.counts.refused <= counts.refused && it.at + REMEMBERED > now
         });
@@ -68,7 +67,7 @@ impl Memory {
                     (false, true) => (Some(since), false),
                     // Requests on connections that broke, and no new connection after them.
                     (true, true) if counts.open == 0 && nothing_went_well => (Some(since), false),
-                    // It worked, and it failed: which came last?
+                    // Both successes and failures, in unknown order.
                     (true, true) => (None, counts.open == 0),
                     (true, false) => (None, false),
                 }
@@ -89,7 +88,7 @@ impl Memory {
         }
     }
 
-    /// Forgets what is old.
+    /// Evicts expired entries, and the oldest ones over the limit.
     pub(super) fn tidy(&mut self, now: Instant) {
         self.seen.retain(|_, it| it.at + REMEMBERED > now);
         let Some(last_gone) = self.seen.len().checked_sub(REMEMBERED_AT_MOST + 1) else { return };

@@ -1,6 +1,6 @@
-//! What one Envoy says of itself, asked over one connection to its admin interface.
+//! Queries one Envoy's state over a single connection to its admin interface.
 //!
-//! Only names and counts are asked for: its routes alone are many megabytes where there are thousands.
+//! Only names and counts are requested: with thousands of routes, those alone are many megabytes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -23,21 +23,22 @@ const LISTENERS: &str =
     "/config_dump?resource=dynamic_listeners&mask=name,active_state.version_info,warming_state.version_info";
 const WARMING_CLUSTERS: &str = "/config_dump?resource=dynamic_warming_clusters&mask=cluster.name";
 const ROUTES: &str = "/config_dump?resource=dynamic_route_configs&mask=route_config.name";
-/// To tell the name of a resource, Envoy unpacks all of it. To pick it by its name and tell its version takes a tenth of the time.
+/// To return a resource's name, Envoy unpacks the whole resource. Selecting by name and returning only the version
+/// takes a tenth of the time.
 const ROUTE_VERSIONS: &str = "/config_dump?resource=dynamic_route_configs&mask=version_info&name_regex=";
-/// What is in route configurations, which is much: a mask doesn't reach into lists.
+/// The full virtual hosts of route configurations. This is large, because a field mask can't select inside lists.
 const ROUTES_BY_NAME: &str =
     "/config_dump?resource=dynamic_route_configs&mask=route_config.name,route_config.virtual_hosts&name_regex=";
-/// When clusters were made, which is since when they count.
+/// When clusters were last updated, which is when their counters started.
 const MADE: &str = "/config_dump?resource=dynamic_active_clusters&mask=cluster.name,last_updated&name_regex=";
 
-/// How many Envoys are asked at once, over all questions: so many answers are in memory together.
+/// The maximum number of Envoys queried at once, across all requests. It bounds the responses held in memory.
 pub(super) const AT_ONCE: usize = 4;
 
-/// How long to wait for more counts where those there are could mean either.
+/// How long to wait before sampling again when the counters are ambiguous.
 const SECOND_LOOK: Duration = Duration::from_millis(500);
 
-/// What a proxy is asked about.
+/// What to query a proxy for.
 #[derive(Clone, Debug)]
 pub(super) struct Question {
     pub(super) clusters: Clusters,
@@ -45,10 +46,10 @@ pub(super) struct Question {
     pub(super) routes: Arc<[Arc<str>]>,
 }
 
-/// Asks the Envoy called `node` at the other end of `stream`.
+/// Queries the Envoy `node` at the other end of `stream`.
 ///
 /// # Errors
-/// What went wrong, in words.
+/// Why a request to the admin interface failed.
 pub(super) async fn ask<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     stream: S,
     node: &str,
@@ -86,7 +87,7 @@ pub(super) async fn ask<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     let unsure = facts.ailing.iter().filter(|it| matches!(it.what, Ailment::MayRefuse { .. }));
     let unsure: BTreeSet<String> = unsure.map(|it| it.cluster.clone()).take(BY_NAME).collect();
     if !unsure.is_empty() {
-        // Where requests are under way, a moment tells.
+        // If there is traffic, a second sample shortly after settles it.
         tokio::time::sleep(SECOND_LOOK).await;
         let again = Statuses::named(&mut admin, &unsure).await?.ailing(node, memory);
         facts.ailing.retain(|it| !unsure.contains(&it.cluster));
@@ -96,7 +97,7 @@ pub(super) async fn ask<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     Ok(facts)
 }
 
-/// The route configurations it has; just those that are `served` where it has them all.
+/// The names of the route configurations that Envoy has loaded. Returns just `served` if it has all of those.
 async fn loaded_routes(admin: &mut Admin, served: &[Arc<str>]) -> Result<Vec<String>, String> {
     if (1..=BY_NAME).contains(&served.len()) {
         let path = by_name(ROUTE_VERSIONS, served.iter().map(AsRef::as_ref));
@@ -108,7 +109,7 @@ async fn loaded_routes(admin: &mut Admin, served: &[Arc<str>]) -> Result<Vec<Str
     Ok(all.configs.into_iter().filter_map(|config| config.route_config.name).collect())
 }
 
-/// How many requests the clusters got that `made` tells the age of.
+/// The request count of each cluster that has an update time in `made`.
 fn requests(statuses: &Statuses, made: Dump) -> BTreeMap<String, Requests> {
     let one = |config: Config| {
         let name = config.cluster.name?;

@@ -1,4 +1,4 @@
-//! How much proxies log, and changes of that, which end by themselves: nobody remembers to take them back.
+//! Reads and overrides the log levels of proxies. Overrides expire automatically, since users forget to revert them.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,13 +15,13 @@ use tokio_util::task::TaskTracker;
 use super::Witnesses;
 use super::admin::Admin;
 
-/// A fleet and, where only one is meant, its proxy.
+/// A fleet and one of its proxies; an empty name means all of them.
 type Whose = (Arc<str>, String);
 
 /// The levels of proxies, and those that gave no answer.
 type Answers = (Vec<ProxyLevels>, Vec<Silent>);
 
-/// Changes that are to be taken back.
+/// The log level overrides that have yet to be reverted.
 #[derive(Clone, Debug)]
 pub struct Changes {
     pending: Arc<Mutex<HashMap<Whose, (Instant, AbortHandle)>>>,
@@ -30,19 +30,19 @@ pub struct Changes {
 }
 
 impl Changes {
-    /// None yet. They are taken back at `stop`, too, which waits for `tasks`.
+    /// Starts with no overrides. They are also reverted on `stop`; shutdown waits for `tasks`.
     #[must_use]
     pub fn new(tasks: TaskTracker, stop: CancellationToken) -> Self {
         Self { pending: Arc::default(), tasks, stop }
     }
 
-    /// Ends when the agent does: whoever has an answer without an end ends it then.
+    /// Resolves when the agent stops, for ending unbounded response streams.
     pub fn stopped(&self) -> WaitForCancellationFutureOwned {
         self.stop.clone().cancelled_owned()
     }
 
-    /// Sets these levels at the proxies of `whose`, and takes them back `after` that. It is done to its end, also when nobody
-    /// waits for it any more. Where it fails, what was changed before is taken back when it was to be.
+    /// Sets `levels` on the proxies of `whose`, and reverts them after `after`. Runs to completion even if the caller
+    /// is cancelled. If it fails, an earlier override keeps its expiry.
     pub async fn make(
         &self,
         witnesses: Witnesses,
@@ -55,7 +55,7 @@ impl Changes {
         let made = self.tasks.spawn(async move {
             let (ir_key, proxy) = &whose;
             let answers = witnesses.levels(&outcome, ir_key, one(proxy), &levels).await;
-            // One that gave no answer may have done it all the same.
+            // A proxy that didn't respond may still have applied the change.
             if !answers.0.is_empty() || changes.left(ir_key, proxy).is_none() {
                 changes.take_back(witnesses, outcome, whose, after);
             }
@@ -64,7 +64,7 @@ impl Changes {
         made.await.unwrap_or_default()
     }
 
-    /// Takes back what is changed at the proxies of `whose` after this time, and not before.
+    /// Schedules the revert for the proxies of `whose`, replacing any earlier schedule.
     fn take_back(&self, witnesses: Witnesses, outcome: Arc<Outcome>, whose: Whose, after: Duration) {
         let (stop, pending, about) = (self.stop.clone(), Arc::clone(&self.pending), whose.clone());
         let task = self.tasks.spawn(async move {
@@ -86,14 +86,14 @@ impl Changes {
         }
     }
 
-    /// Nobody has to take anything back any more at the proxies of `whose`.
+    /// Cancels the scheduled revert for the proxies of `whose`.
     pub fn forget(&self, whose: &Whose) {
         if let Some((_, task)) = self.lock().remove(whose) {
             task.abort();
         }
     }
 
-    /// In how many seconds the change at a proxy is taken back.
+    /// The seconds until a proxy's override is reverted.
     #[must_use]
     pub fn left(&self, ir_key: &Arc<str>, proxy: &str) -> Option<u64> {
         let pending = self.lock();
@@ -107,12 +107,12 @@ impl Changes {
     }
 }
 
-/// The only proxy that is meant; none where all are.
+/// The selected proxy; `None` for all proxies.
 fn one(proxy: &str) -> Option<&str> {
     Some(proxy).filter(|proxy| !proxy.is_empty())
 }
 
-/// The levels that the proxies of a fleet have when nobody changes them.
+/// The configured log levels of a fleet's proxies, without overrides.
 #[must_use]
 pub fn configured_of(outcome: &Outcome, ir_key: &str) -> BTreeMap<String, String> {
     let infra = outcome.translation.infra().find(|(key, _)| ***key == *ir_key).map(|(_, infra)| infra);
@@ -121,7 +121,7 @@ pub fn configured_of(outcome: &Outcome, ir_key: &str) -> BTreeMap<String, String
 }
 
 impl Witnesses {
-    /// How much the proxies of a fleet log, after these levels were set; of one alone where it is named.
+    /// Applies `change` to the proxies of a fleet, or only to `proxy`, and returns their log levels.
     pub async fn levels(
         &self,
         outcome: &Outcome,

@@ -1,4 +1,4 @@
-//! A request that is really sent through proxies, and what each says of it: its answer, and its line in the access log.
+//! Sends a real request through proxies, and collects each one's response and access log line.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
@@ -13,10 +13,10 @@ use super::Witnesses;
 use super::one_request::send;
 use super::proxy::{Open, Proxy};
 
-/// How long a line of the access log may take once the proxy was told to write what it has.
+/// How long to wait for the access log line after a flush.
 const LOG_LIMIT: Duration = Duration::from_secs(2);
 const LOG_POLL: Duration = Duration::from_millis(100);
-/// How often the log is looked at before the proxy is told again.
+/// How many times the log is polled between flushes.
 const LOOKS: usize = 5;
 
 /// How many proxies of a fleet a request is sent through at most.
@@ -26,7 +26,7 @@ const PROXIES: usize = 8;
 const LOG_BYTES: u64 = 4 * 1024 * 1024;
 
 impl Witnesses {
-    /// Sends `request` through a proxy that serves `target`, or through `all`; each has `patience` to answer.
+    /// Sends `request` through one proxy that serves `target`, or through `all`. `patience` is the timeout for each.
     ///
     /// # Errors
     /// Why there is no proxy to send it through.
@@ -48,7 +48,7 @@ impl Witnesses {
     }
 }
 
-/// What came of `request` at one proxy.
+/// The result of sending `request` through one proxy.
 async fn one(name: String, proxy: Proxy<'_>, target: &Target, request: &Request, patience: Duration) -> Said {
     let mark = mark();
     let mut marks = vec![mark.clone()];
@@ -69,7 +69,7 @@ async fn one(name: String, proxy: Proxy<'_>, target: &Target, request: &Request,
     Said { proxy: name, answer, log }
 }
 
-/// What no other request has as its user agent.
+/// A unique user agent, which identifies the request in the access log.
 fn mark() -> String {
     static SENT: AtomicU64 = AtomicU64::new(0);
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_nanos();
@@ -77,7 +77,7 @@ fn mark() -> String {
 }
 
 impl Proxy<'_> {
-    /// How much has been logged already.
+    /// The current length of the log file; 0 for a pod.
     async fn log_length(&self) -> u64 {
         match self {
             Self::Here { log, .. } => tokio::fs::metadata(log).await.map_or(0, |file| file.len()),
@@ -89,7 +89,7 @@ impl Proxy<'_> {
     async fn line(&self, log: &AccessLog, before: u64, marks: &[String]) -> Result<Entry, String> {
         let search = async {
             loop {
-                // Envoy keeps lines for up to ten seconds unless it is told to open its logs again.
+                // Envoy buffers lines for up to ten seconds. Reopening the logs flushes them.
                 self.write_logs().await?;
                 for _ in 0..LOOKS {
                     tokio::time::sleep(LOG_POLL).await;
@@ -116,7 +116,7 @@ impl Proxy<'_> {
             Self::Here { log, .. } => {
                 let read = async {
                     let mut file = tokio::fs::File::open(log).await?;
-                    // One that is shorter now was set aside, and begins anew.
+                    // A file that has shrunk was rotated, so read from the start.
                     let from = if file.metadata().await?.len() < before { 0 } else { before };
                     file.seek(std::io::SeekFrom::Start(from)).await?;
                     let mut bytes = Vec::new();

@@ -1,4 +1,5 @@
-//! What proxies log: the lines of those on this host, and for those of a cluster the place where its API server has them.
+//! Proxy logs: reads the files of proxies on this host. For proxies in a cluster, returns which pods to fetch logs
+//! from.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -15,13 +16,13 @@ use super::Witnesses;
 use super::proxy::Proxy;
 use crate::infra::admin_client::{AdminAddress, AdminClient};
 
-/// How often a log is looked at for more. Envoy is told to write what it has each time: it keeps lines for ten seconds else.
+/// The poll interval of a log. Each poll flushes Envoy's logs, which it otherwise buffers for ten seconds.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// How long an Envoy may take for that.
+/// The timeout of a flush request.
 const FLUSH_LIMIT: Duration = Duration::from_secs(1);
 
-/// How long it takes then until the lines are in the file.
+/// How long to wait after a flush for the lines to reach the file.
 const WRITTEN: Duration = Duration::from_millis(200);
 
 /// The most that is read of a log at once, in bytes.
@@ -66,7 +67,7 @@ impl LogFile {
         Self { proxy, admin: AdminClient::new(admin, FLUSH_LIMIT), path, position: 0 }
     }
 
-    /// Its last lines and, where that is wanted, what comes from now on.
+    /// Streams the last `tail` lines and, with `follow`, new lines as they are written.
     pub fn read(self, tail: usize, follow: bool) -> impl Stream<Item = Result<LogLines, String>> + Send {
         let first = stream::once(async move {
             let mut file = self;
@@ -90,16 +91,16 @@ impl LogFile {
         })
     }
 
-    /// The whole lines that were written since it was read last.
+    /// The complete lines written since the last read.
     async fn more(&mut self) -> Result<LogLines, String> {
-        // One that can't write now says the rest later.
+        // If the flush fails, a later read gets the buffered lines.
         if self.admin.post("/reopen_logs").await.is_ok() {
             tokio::time::sleep(WRITTEN).await;
         }
         let read = async {
             let mut file = tokio::fs::File::open(&self.path).await?;
             let length = file.metadata().await?.len();
-            // One that is shorter now was set aside, and begins anew.
+            // A file that has shrunk was rotated, so read from the start.
             let from = if length < self.position { 0 } else { self.position }.max(length.saturating_sub(BYTES));
             file.seek(std::io::SeekFrom::Start(from)).await?;
             let mut bytes = Vec::new();

@@ -1,4 +1,4 @@
-//! What only a running agent knows, gathered for an answer: snapshots, the ledger, and what each Envoy says of itself.
+//! Gathers live evidence for API responses: snapshots, the ledger, and data from each Envoy's admin interface.
 
 mod admin;
 mod clusters;
@@ -39,39 +39,39 @@ use crate::translation::journal::milliseconds;
 use crate::xds::cache::SnapshotCache;
 use crate::xds::ledger::{Ledger, NodeDelivery, TypeDelivery};
 
-/// How long one Envoy on this host has to answer all questions.
+/// The timeout for all admin requests to one Envoy on this host.
 const ADMIN_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// How long proxies may stay away when the agent comes back: on this host as their bootstrap says, elsewhere Envoy's own
-/// limit of 30 seconds, and a moment to connect.
+/// How long proxies may take to reconnect after the agent restarts: the backoff in their bootstrap on this host,
+/// elsewhere Envoy's default maximum of 30 seconds, plus a moment to connect.
 const BACK_ON_THIS_HOST: Duration = Duration::from_secs(5);
 const BACK_IN_A_CLUSTER: Duration = Duration::from_secs(32);
 
-/// Where evidence is found.
+/// The sources of live evidence.
 #[derive(Clone, Debug)]
 pub struct Witnesses {
     /// What is served.
     pub cache: SnapshotCache,
     /// What was delivered.
     ledger: Ledger,
-    /// What runs on this host; `None` when somebody else runs the Envoys.
+    /// The Envoys on this host; `None` when the agent doesn't run them.
     host: Option<watch::Receiver<HostStatus>>,
-    /// What runs in our cluster; `None` outside of one.
+    /// The proxy pods; `None` outside a cluster.
     pods: Option<Pods>,
     /// The other agents of our control plane, where there may be any.
     peers: Option<Peers>,
-    /// Those who know of the rate limit service; `None` where there is none.
+    /// The state of the rate limit service; `None` if there is none.
     rate_limits: Option<RateLimits>,
-    /// What we are called in a cluster; empty outside of one.
+    /// The agent's pod name; empty outside a cluster.
     name: String,
-    /// What Envoys on this host counted before.
+    /// The previous endpoint counters of Envoys on this host.
     memory: Arc<Mutex<Memory>>,
     room: Arc<Semaphore>,
     started: Instant,
 }
 
 impl Witnesses {
-    /// Those of an agent that starts now, on this host or somewhere else.
+    /// The sources of an agent that starts now, without access to a cluster.
     #[must_use]
     pub fn new(cache: SnapshotCache, ledger: Ledger, host: Option<watch::Receiver<HostStatus>>) -> Self {
         let room = Arc::new(Semaphore::new(AT_ONCE));
@@ -89,13 +89,13 @@ impl Witnesses {
         }
     }
 
-    /// Those of an agent that is called `name` in its cluster.
+    /// Adds the sources in a cluster, for the agent whose pod is `name`.
     #[must_use]
     pub fn in_cluster(self, name: String, pods: Pods, peers: Option<Peers>) -> Self {
         Self { pods: Some(pods), peers, name, ..self }
     }
 
-    /// The same, and they know of the rate limit service.
+    /// Adds the state of the rate limit service.
     #[must_use]
     pub fn with_rate_limits(self, rate_limits: Option<RateLimits>) -> Self {
         Self { rate_limits, ..self }
@@ -114,7 +114,8 @@ impl Witnesses {
         self.ledger.read().iter().map(|node| (Arc::clone(&node.node.ir_key), proxy(node, &self.name, now))).collect()
     }
 
-    /// The proxies that are connected to us or, where some of the fleets `concern` names aren't, to another agent.
+    /// The proxies connected to this agent, plus those connected to other agents if a fleet in `concern` has more ready
+    /// proxies than are connected here.
     async fn proxies(&self, concern: &Concern) -> Vec<OfFleet> {
         let mut proxies = self.connected();
         let here = |key: &str| proxies.iter().filter(|(ir_key, _)| **ir_key == *key).count();
@@ -126,14 +127,15 @@ impl Witnesses {
             && concern.keys().any(is_short)
         {
             proxies.extend(peers.told().await.proxies);
-            // One that has just moved is known to both.
+            // A proxy that has just switched agents is reported by both.
             proxies.sort_by(|(_, a), (_, b)| (&a.node, a.connected_seconds).cmp(&(&b.node, b.connected_seconds)));
             proxies.dedup_by(|(_, later), (_, first)| later.node == first.node);
         }
         proxies
     }
 
-    /// What is known now of the fleets that `concern` names. Asks their Envoys, all at once, for nothing but that.
+    /// Gathers evidence on the fleets in `concern`. Queries their Envoys concurrently, and only for what `concern`
+    /// names.
     pub async fn gather(&self, outcome: &Outcome, concern: &Concern) -> LiveEvidence {
         let host = self.host.as_ref().map(|host| host.borrow().clone());
         let all = self.proxies(concern).await;
@@ -182,13 +184,13 @@ impl Witnesses {
         LiveEvidence { fleets: fleets.into_iter().collect(), rate_limits, ..LiveEvidence::default() }
     }
 
-    /// Why that nobody is connected says nothing yet: the agent has just started, and proxies are on their way back.
+    /// Why having no connected proxy is inconclusive: the agent has just started, and proxies are still reconnecting.
     fn awaited(&self, here: usize, infra: &Known<InfraFacts>) -> Option<String> {
         let back = if self.pods.is_some() { BACK_IN_A_CLUSTER } else { BACK_ON_THIS_HOST };
         awaited(here, infra, self.started.elapsed(), back)
     }
 
-    /// What an Envoy of the fleet says that runs on this host: the one that is ready, or else any that answers.
+    /// Queries an Envoy of the fleet on this host: the ready one, or else any with an admin address.
     async fn ask_host(&self, host: &HostStatus, key: &str, question: &Question) -> Option<Known<AdminFacts>> {
         let fleet = host.fleets.get(key)?;
         let instances = || fleet.values().filter(|instance| instance.state.admin.is_some());
@@ -220,7 +222,7 @@ impl Witnesses {
     }
 }
 
-/// A proxy that is connected to the agent called `agent`, as the ledger knows it.
+/// The ledger's facts about a proxy that is connected to the agent named `agent`.
 fn proxy(delivery: &NodeDelivery, agent: &str, now: SystemTime) -> ProxyFacts {
     let NodeDelivery { node, connected_since, delta: _, snapshot: _, types } = delivery;
     ProxyFacts {
@@ -239,8 +241,8 @@ fn seconds_since(then: SystemTime, now: SystemTime) -> u64 {
     now.duration_since(then).map(|age| age.as_secs()).unwrap_or_default()
 }
 
-/// Why nobody is connected yet to an agent that runs for `running`, when proxies take up to `back` to return. `None` where
-/// somebody is, or nobody can be.
+/// Explains why no proxy is connected yet, when the agent has been up for `running` and proxies take up to `back` to
+/// reconnect. `None` if one is connected, or none can be.
 fn awaited(here: usize, infra: &Known<InfraFacts>, running: Duration, back: Duration) -> Option<String> {
     let nobody_can = matches!(infra, Known::Is(InfraFacts { trouble: Some(_), ready: 0, .. }));
     (here == 0 && running < back && !nobody_can).then(|| {
@@ -252,8 +254,8 @@ fn awaited(here: usize, infra: &Known<InfraFacts>, running: Duration, back: Dura
     })
 }
 
-/// Why what is connected here doesn't speak for the fleet: proxies that are ready and not here may be connected to another
-/// agent, whose ledger isn't ours.
+/// Why the local connections don't represent the fleet: ready proxies that aren't connected here may be connected to
+/// another agent, which has its own ledger.
 fn elsewhere(infra: &Known<InfraFacts>, here: usize) -> Option<String> {
     let Known::Is(InfraFacts { ready, .. }) = infra else { return None };
     let proxies = if *ready == 1 {

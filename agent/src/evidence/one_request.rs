@@ -1,4 +1,4 @@
-//! One request over one connection, as a client sends it; of the answer only what tells how it went.
+//! Sends one request over one connection, as a client would, and keeps only a summary of the response.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -18,17 +18,17 @@ use x509_parser::prelude::{FromDer as _, GeneralName, X509Certificate};
 
 use crate::tls::client::{Trust, client};
 
-/// How long the body of an answer is listened to.
+/// How long to keep reading the response body.
 const BODY_LIMIT: Duration = Duration::from_secs(1);
 
 /// A connection, as a trait object.
 pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
-/// Sends `asked` with `mark` as its user agent, unless it has one; waits for the answer's head as long as `patience`.
+/// Sends `asked` with `mark` as its user agent, unless it has one. `patience` is the timeout for the response headers.
 ///
 /// # Errors
-/// Why there is no answer, in words.
+/// Why there is no response.
 pub(super) async fn send(
     stream: Box<dyn Stream>,
     asked: &Asked,
@@ -68,7 +68,7 @@ async fn exchange(stream: Box<dyn Stream>, asked: &Asked, mark: &str) -> Result<
     let milliseconds = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
     let location = answer.headers().get(LOCATION).map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
     let status = answer.status().as_u16().into();
-    // Read to its end, so that the proxy sees no client that went away.
+    // Drain the body, so that the proxy doesn't see a client disconnect.
     let mut body = answer.into_body();
     let rest = async { while let Some(Ok(_)) = body.frame().await {} };
     let unfinished = tokio::time::timeout(BODY_LIMIT, rest).await.is_err();

@@ -1,4 +1,5 @@
-//! The other agents of a control plane: each proxy is connected to one of them, and whoever is asked answers for all.
+//! Queries the other agents of a control plane. Each proxy is connected to one agent, but any agent must be able to
+//! report on all proxies.
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -25,30 +26,30 @@ use crate::certificates::authority::SERVICE;
 use crate::tls::client::{Trust, authorities, client};
 use crate::tls::material::Material;
 
-/// How long another agent may take: somebody waits for the answer.
+/// The timeout for another agent. It is short because a user is waiting.
 const ANSWER_LIMIT: Duration = Duration::from_secs(2);
 
-/// How long an answer is used again.
+/// How long the responses are cached.
 const REMEMBERED: Duration = Duration::from_secs(1);
 
-/// A proxy and the fleet it is of.
+/// A fleet's key and one of its proxies.
 pub type OfFleet = (Arc<str>, ProxyFacts);
 
-/// What they said, all of them together.
+/// The merged responses of the other agents.
 #[derive(Clone, Debug, Default)]
 pub struct Told {
     /// The proxies that are connected to them.
     pub proxies: Vec<OfFleet>,
-    /// How many rate limit services are.
+    /// How many rate limit services are connected to them.
     pub rate_limit_services: usize,
     /// Whether all of them answered.
     pub is_complete: bool,
 }
 
-/// What they said, and when.
+/// The cached responses, and when they were fetched.
 type Answer = (Instant, Told);
 
-/// Those who run the same control plane.
+/// A client for the other agents of this control plane.
 #[derive(Clone)]
 pub struct Peers {
     client: Client,
@@ -66,13 +67,14 @@ impl std::fmt::Debug for Peers {
 }
 
 impl Peers {
-    /// Those in `namespace` beside `pod`, which is us; they have certificates of the authority in `certificates`.
+    /// The agents in `namespace` other than `pod`, which is this one. They are verified with the CA in `certificates`.
     #[must_use]
     pub fn new(client: Client, namespace: String, pod: String, certificates: PathBuf) -> Self {
         Self { client, namespace, pod, certificates, remembered: Arc::default() }
     }
 
-    /// Who is connected to them. An agent that doesn't answer is left out: its proxies stay unknown.
+    /// The proxies and rate limit services connected to the other agents. An agent that doesn't respond is left out,
+    /// and its proxies stay unknown.
     pub async fn told(&self) -> Told {
         let remembered = self.remembered.lock().unwrap_or_else(PoisonError::into_inner).clone();
         if let Some((_, known)) = remembered.filter(|(at, _)| at.elapsed() < REMEMBERED) {
@@ -99,7 +101,7 @@ impl Peers {
         found
     }
 
-    /// Where the others are.
+    /// The addresses of the other agents.
     async fn addresses(&self) -> Result<Vec<String>, kube::Error> {
         let slices: Api<EndpointSlice> = Api::namespaced(self.client.clone(), &self.namespace);
         let slices = slices.list(&ListParams::default().labels(&format!("{SERVICE_NAME_LABEL}={SERVICE}"))).await?;
@@ -145,7 +147,7 @@ impl Peers {
     }
 }
 
-/// The addresses of ready endpoints that are another pod than `own`.
+/// The addresses of ready endpoints, except for the pod `own`.
 fn others(slices: &[EndpointSlice], own: &str) -> Vec<String> {
     let endpoints = slices.iter().flat_map(|slice| &slice.endpoints);
     let ready = endpoints.filter(|endpoint| {

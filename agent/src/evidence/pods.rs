@@ -1,4 +1,4 @@
-//! Asking the proxies of a cluster: their admin interface is on loopback of the pod, so the API server forwards a port.
+//! Queries proxies in a cluster. Their admin interface listens on the pod's loopback, so it is reached by port-forward.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
@@ -23,27 +23,27 @@ use super::envoy::{self, AT_ONCE, Question};
 /// The port of Envoy's admin interface in its pod, as the bootstrap says.
 pub(super) const ADMIN_PORT: u16 = 19000;
 
-/// How long one proxy may take to answer all questions.
+/// The timeout for all admin requests to one proxy.
 const ANSWER_LIMIT: Duration = Duration::from_secs(4);
 
-/// How long an answer is used again: several questions are often asked one after the other.
+/// How long a proxy's response is cached. Queries often come in quick succession.
 const REMEMBERED: Duration = Duration::from_secs(2);
 
-/// How many proxies of one fleet are asked. They are alike, and each costs the API server a connection.
+/// The maximum number of proxies queried per fleet. They are alike, and each costs the API server a connection.
 const PROXIES_OF_A_FLEET: usize = 8;
 
-/// How many are asked about all of their clusters, which takes 2 kB for each cluster.
+/// The maximum number of proxies queried for all their clusters, which takes 2 kB per cluster.
 const PROXIES_ASKED_FOR_ALL: usize = 2;
 
-/// The container that a proxy is, and how much of its output is read for one request.
+/// The proxy's container, and how much of its log is read for one request.
 const ENVOY: &str = "envoy";
 const LAST_SECONDS: i64 = 60;
 const LAST_LINES: i64 = 5_000;
 
-/// What proxies said, when, and about which clusters.
+/// Cached responses by pod, with their time and the clusters they cover.
 type Remembered = HashMap<PodName, (Instant, Clusters, Known<AdminFacts>)>;
 
-/// What is known in a cluster.
+/// Access to the proxy pods in a cluster.
 #[derive(Clone)]
 pub struct Pods {
     client: Client,
@@ -51,7 +51,7 @@ pub struct Pods {
     /// The namespace of all proxies; `None` where each is in that of its Gateway.
     namespace: Option<String>,
     remembered: Arc<Mutex<Remembered>>,
-    /// What they counted before.
+    /// The proxies' previous endpoint counters.
     memory: Arc<Mutex<Memory>>,
     room: Arc<Semaphore>,
 }
@@ -66,14 +66,14 @@ impl fmt::Debug for Pods {
 }
 
 impl Pods {
-    /// Asks through the API server of `client`.
+    /// Reaches pods through the API server of `client`.
     #[must_use]
     pub fn new(client: Client, live: watch::Receiver<Option<Arc<LiveFleets>>>, namespace: Option<String>) -> Self {
         let room = Arc::new(Semaphore::new(AT_ONCE));
         Self { client, live, namespace, remembered: Arc::default(), memory: Arc::default(), room }
     }
 
-    /// What runs the proxies of a fleet.
+    /// The state of a fleet's workload and Service.
     #[must_use]
     pub fn infra(&self, key: &str) -> Known<InfraFacts> {
         match &*self.live.borrow() {
@@ -84,7 +84,7 @@ impl Pods {
         }
     }
 
-    /// The same, with what is to be done where somebody took all proxies of the fleet away.
+    /// Like `infra`, and adds a remedy if the fleet is scaled to 0.
     #[must_use]
     pub fn infra_of(&self, outcome: &Outcome, key: &str) -> Known<InfraFacts> {
         let mut infra = self.infra(key);
@@ -103,8 +103,8 @@ impl Pods {
         infra
     }
 
-    /// What proxies among `nodes`, of the fleet `key`, say of themselves and of `clusters`, by node id. Those that aren't
-    /// asked are missing. Beside each stands when it last took something new: what it said before doesn't count any more.
+    /// Queries proxies among `nodes` of the fleet `key`, and returns the results by node id, without the proxies that
+    /// weren't queried. Each node comes with the time of its last ACK; cached results older than that are not used.
     pub(super) async fn ask<'a>(
         &self,
         outcome: &Outcome,
@@ -130,7 +130,7 @@ impl Pods {
         answers
     }
 
-    /// Where the proxies of a fleet are.
+    /// The namespace of a fleet's proxies.
     pub(super) fn namespace_of(&self, outcome: &Outcome, key: &str) -> Option<String> {
         if let Some(namespace) = &self.namespace {
             return Some(namespace.clone());
@@ -168,7 +168,7 @@ impl Pods {
         envoy::ask(stream, &pod.1, question, &self.memory).await
     }
 
-    /// A connection to a port of a pod, as from itself.
+    /// A connection to a pod's port, which the pod sees as coming from loopback.
     pub(super) async fn open(
         &self,
         (namespace, name): &PodName,
@@ -180,7 +180,7 @@ impl Pods {
         Ok((stream, Forwarding::new(forwarded)))
     }
 
-    /// What a proxy wrote to its output in the last seconds.
+    /// A proxy's most recent container log lines.
     pub(super) async fn last_lines(&self, (namespace, name): &PodName) -> Result<String, String> {
         let pods: Api<Pod> = Api::namespaced(self.client.clone(), namespace);
         let wanted = LogParams {
@@ -193,7 +193,7 @@ impl Pods {
     }
 }
 
-/// What the objects of a fleet say about it.
+/// The state of a fleet, from its live Kubernetes objects.
 fn infra(fleet: &LiveFleet) -> Known<InfraFacts> {
     let LiveFleet { service, workload, problem } = fleet;
     let address = |address: &LiveAddress| match address {

@@ -1,4 +1,4 @@
-//! The proxies of a fleet as somebody to talk to: who there is, and a connection to a port or to the admin interface.
+//! Lists the proxies of a fleet, and connects to their ports or admin interfaces.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -22,14 +22,14 @@ pub(super) enum Proxy<'w> {
 /// An open connection.
 pub(super) struct Open {
     pub(super) stream: Box<dyn Stream>,
-    /// Our own end, where the proxy sees it as it is.
+    /// The connection's local address, if the proxy sees it unchanged.
     pub(super) address: Option<String>,
-    /// What has to live as long.
+    /// Keeps the port-forward alive as long as the connection.
     pub(super) forwarding: Option<Forwarding>,
 }
 
 impl Witnesses {
-    /// The proxies of a fleet that run, by name.
+    /// The running proxies of a fleet, by name.
     pub(super) async fn reachable(
         &self,
         outcome: &Outcome,

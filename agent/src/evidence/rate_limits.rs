@@ -1,23 +1,23 @@
-//! What is known of the rate limit service: it is connected to one of the agents, whichever answers.
+//! The state of the rate limit service, which may be connected to any one of the agents.
 
 use gateway_shared::explain::facts::evidence::{Known, RateLimitFacts};
 
 use super::peers::{Peers, Told};
 use crate::rate_limit::connections::Connections;
 
-/// Whoever can say whether requests are counted for all proxies.
+/// Reports whether a rate limit service is connected to enforce global rate limits.
 #[derive(Clone, Debug)]
 pub struct RateLimits {
-    /// Those connected to us.
+    /// The services connected to this agent.
     pub connections: Connections,
-    /// Whether requests are refused while nobody counts them.
+    /// Whether requests are rejected while the service is unavailable.
     pub fail_closed: bool,
     /// The other agents of our control plane, where there may be any.
     pub peers: Option<Peers>,
 }
 
 impl RateLimits {
-    /// What is known now.
+    /// The current state.
     pub async fn facts(&self) -> RateLimitFacts {
         let Self { connections, fail_closed, peers } = self;
         let (mut connected, mut is_complete) = (connections.count(), true);

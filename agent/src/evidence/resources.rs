@@ -1,5 +1,5 @@
-//! The resources that proxies have: names and versions are asked for, and the content of those alone that aren't as they are
-//! served.
+//! Fetches the xDS resources that proxies hold: names and versions of all, and content only for those that differ from
+//! what is served.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,10 +21,10 @@ use super::Witnesses;
 use super::admin::{Admin, BY_NAME, by_name};
 use super::clusters::Statuses;
 
-/// How long one proxy may take for all of its answers, the wait for its turn included.
+/// The timeout for all requests to one proxy, including the wait for a free slot.
 const ANSWER_LIMIT: Duration = Duration::from_secs(8);
 
-/// What a proxy has, by its name; and those that gave no answer.
+/// Each proxy's resources by proxy name, and the proxies that didn't respond.
 pub type Answers = (Vec<(String, Vec<Had>)>, Vec<Silent>);
 
 /// Where Envoy's dump has resources of one type.
@@ -33,9 +33,9 @@ struct Place {
     list: &'static str,
     /// The field with the resource.
     field: &'static str,
-    /// What of it is asked for where its content is wanted; all where this is empty. Keys never are.
+    /// The field mask for fetching content; empty for all fields. It never includes private keys.
     content: &'static str,
-    /// Whether these can't be used yet.
+    /// Whether these resources are warming.
     warming: bool,
 }
 
@@ -60,8 +60,8 @@ fn places(kind: ResourceType) -> Vec<Place> {
 }
 
 impl Witnesses {
-    /// What the proxies of the fleet `ir_key` have of `kind`, beside `table`, which they are served; of one alone where it is
-    /// named.
+    /// The resources of `kind` on the proxies of the fleet `ir_key`, or only on `proxy`, compared with `table`, which
+    /// they are served.
     pub async fn resources(
         &self,
         outcome: &Outcome,
@@ -73,7 +73,7 @@ impl Witnesses {
         self.each(outcome, ir_key, proxy, |mut admin| async move { has(&mut admin, table, kind).await }).await
     }
 
-    /// The bootstrap of each proxy, without the list of everything its Envoy can do.
+    /// The bootstrap of each proxy, without Envoy's list of extensions.
     pub async fn bootstraps(
         &self,
         outcome: &Outcome,
@@ -102,7 +102,7 @@ impl Witnesses {
         self.each(outcome, ir_key, proxy, ask).await
     }
 
-    /// What each proxy answers to `ask`, all asked at once; and those that don't.
+    /// Runs `ask` on each proxy concurrently. Returns the results, and the proxies that failed.
     pub(super) async fn each<T, F, A>(
         &self,
         outcome: &Outcome,
@@ -144,7 +144,7 @@ impl Witnesses {
 /// The resources of `kind` that one Envoy has.
 async fn has(admin: &mut Admin, table: &Table, kind: ResourceType) -> Result<Vec<Had>, String> {
     if kind == ResourceType::Endpoints {
-        // While Envoy writes its answer.
+        // Runs concurrently with the request to Envoy.
         let table = table.clone();
         let behind = tokio::task::spawn_blocking(move || {
             backends(&table, &table.of(ResourceType::Cluster).iter().map(|it| Arc::clone(&it.name)).collect::<Vec<_>>())
@@ -155,7 +155,7 @@ async fn has(admin: &mut Admin, table: &Table, kind: ResourceType) -> Result<Vec
     let mut found = Vec::new();
     for place in places(kind) {
         let Place { list, field, content: _, warming } = &place;
-        // To tell a name, Envoy unpacks the whole resource, which takes eight times as long.
+        // To return a name, Envoy unpacks the whole resource, which takes eight times as long.
         if kind == ResourceType::Cluster {
             let path = format!("/config_dump?resource={list}&mask=version_info,last_updated,error_state.details");
             if let Some(had) = known_by_version(&admin.json(&path).await?, &place, table.of(kind)) {
@@ -175,7 +175,7 @@ async fn has(admin: &mut Admin, table: &Table, kind: ResourceType) -> Result<Vec
         let mut had: Vec<Had> = configs(&dump).flat_map(|config| read(config, field, *warming)).collect();
         for one in &mut had {
             let served = table.of(kind).get(&one.name).map(|resource| resource.version_info());
-            // An Envoy that speaks the older protocol has one version for all.
+            // With state-of-the-world xDS, all resources of a type share one version.
             one.as_served = served.as_ref() == Some(&one.version)
                 || (served.is_some() && one.version == table.of(kind).version_info());
         }
@@ -185,7 +185,8 @@ async fn has(admin: &mut Admin, table: &Table, kind: ResourceType) -> Result<Vec
     Ok(found)
 }
 
-/// The resources of a dump without names, if each is one that is `served`: a version is the hash of a resource, name and all.
+/// Identifies the resources of a nameless dump by version, which is the hash of a resource including its name. `None`
+/// unless all are `served`.
 fn known_by_version(dump: &Value, place: &Place, served: &TypeTable) -> Option<Vec<Had>> {
     let mut names: FxHashMap<u64, &str> = served.iter().map(|it| (it.version, &*it.name)).collect();
     let named = |had: Had| {
@@ -195,7 +196,7 @@ fn known_by_version(dump: &Value, place: &Place, served: &TypeTable) -> Option<V
     configs(dump).flat_map(|config| read(config, place.field, place.warming)).map(named).collect()
 }
 
-/// Reads the content of those of `had` that aren't as they are served.
+/// Fetches the content of the resources in `had` that differ from what is served.
 async fn contents(admin: &mut Admin, kind: ResourceType, place: &Place, had: &mut [Had]) -> Result<(), String> {
     let Place { list, field, content, warming: _ } = place;
     let others: Vec<&str> =
@@ -224,7 +225,7 @@ fn configs(dump: &Value) -> impl Iterator<Item = &Value> {
     dump.get("configs").and_then(Value::as_array).into_iter().flatten()
 }
 
-/// A resource as the dump has it: one that can be used, one that can't yet, or both.
+/// Parses a dump entry into its active resource, its warming one, or both.
 fn read(config: &Value, field: &str, warming: bool) -> Vec<Had> {
     let text = |of: &Value, name: &str| of.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
     let name = match text(config, "name") {
@@ -249,7 +250,7 @@ fn milliseconds(time: &str) -> Option<u64> {
     u64::try_from(time.parse::<Timestamp>().ok()?.unix_milliseconds()).ok()
 }
 
-/// The endpoints of each cluster that is served, with the objects that are `behind` their cluster and region.
+/// The endpoints of each dynamic cluster, with the backend that `behind` has for their cluster and region.
 fn endpoints(statuses: Statuses, behind: &BTreeMap<(Arc<str>, String), impl ToString>) -> Vec<Had> {
     let one = |(name, hosts): (String, Vec<(String, String, String)>)| {
         let cluster: Arc<str> = Arc::from(name.as_str());

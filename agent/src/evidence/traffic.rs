@@ -1,7 +1,7 @@
-//! What proxies count, read from their own statistics.
+//! Reads traffic counters from Envoy's stats.
 //!
-//! Times come as histograms with all of their bins, since only these can be added up over clusters and proxies. Envoy is
-//! asked for what was used, so a fleet of thousands of routes costs what its traffic does.
+//! Latencies are fetched as histograms with all bins, since only those can be summed over clusters and proxies. Only
+//! used stats are requested, so the cost for a fleet with thousands of routes depends on its traffic.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -26,19 +26,19 @@ use super::proxy::Proxy;
 use crate::translation::journal::milliseconds;
 use crate::xds::cache::Snapshot;
 
-/// How long one proxy may take for all of its figures.
+/// The timeout for all stats of one proxy.
 const ANSWER_LIMIT: Duration = Duration::from_secs(4);
 
 /// Asks for statistics that were used, with the bins of histograms.
 const STATISTICS: &str = "/stats?format=json&usedonly&histogram_buckets=detailed&filter=";
 
-/// What is counted of a cluster: requests; connections, for routes below HTTP; datagrams.
+/// The cluster stats to fetch: requests, connections (for TLS and TCP routes) and datagrams.
 const OF_CLUSTER: &str =
     "(upstream_rq_(completed|4xx|5xx|time)|upstream_cx_(total|connect_fail)|udp%5C.sess_tx_(datagrams|errors))";
-/// What is counted of a listener.
+/// The listener stats to fetch.
 const OF_LISTENER: &str = "http%5C.https%3F-[0-9]%2B%5C.downstream_rq_(completed|4xx|5xx|time)";
 
-/// Who counts: connections to proxies, which stay open between two looks, and what their clusters are called.
+/// State kept between samples: open admin connections, and the cluster names of each fleet.
 #[derive(Default)]
 pub struct Counting {
     open: HashMap<String, Admin>,
@@ -53,7 +53,7 @@ pub fn counted() -> Filter {
 }
 
 impl Witnesses {
-    /// What all proxies of the fleets that `concern` names have counted by now, of these clusters.
+    /// The current counters of all proxies of the fleets in `concern`, for the clusters it names.
     pub async fn count(&self, outcome: &Outcome, concern: &Concern, counting: &mut Counting) -> Sample {
         let mut sample = Sample::default();
         for (ir_key, clusters) in concern {
@@ -112,7 +112,7 @@ impl Counting {
     }
 }
 
-/// The figures of one proxy, over a connection that may be open already.
+/// Fetches the stats of one proxy, reusing the connection `open` if there is one.
 async fn ask(
     proxy: &Proxy<'_>,
     open: Option<Admin>,
@@ -122,7 +122,7 @@ async fn ask(
 ) -> Result<(Admin, Figures), String> {
     let path = question(clusters, names.chosen);
     let first = match open {
-        // One that has been closed meanwhile is opened again.
+        // If the connection has closed meanwhile, reconnect below.
         Some(mut admin) => admin.json::<Statistics>(&path).await.ok().map(|statistics| (admin, statistics)),
         None => None,
     };
@@ -142,7 +142,7 @@ async fn ask(
     Ok((admin, figures))
 }
 
-/// The path that asks for the figures of `clusters` and, where these are all, of listeners.
+/// The `/stats` path for `clusters`. When it requests all clusters, it includes listeners.
 fn question(clusters: &Clusters, chosen: bool) -> String {
     match clusters {
         Clusters::Named(names) if names.len() <= BY_NAME && !chosen => {
@@ -150,7 +150,8 @@ fn question(clusters: &Clusters, chosen: bool) -> String {
             format!("{STATISTICS}%5Ecluster%5C.({names})%5C.{OF_CLUSTER}%24")
         }
         Clusters::Named(_) | Clusters::All | Clusters::Unasked => {
-            // A name of ours has no dot behind its last slash; without that everything would come once more as `external`.
+            // Our names have no dot after the last slash. Without that restriction, every stat would also match again
+            // under `external`.
             let any = if chosen { ".%2B" } else { ".*/[^/.]%2B" };
             format!("{STATISTICS}%5E(cluster%5C.{any}%5C.{OF_CLUSTER}|{OF_LISTENER})%24")
         }
@@ -218,7 +219,7 @@ impl Statistics {
     }
 }
 
-/// Whose counts the statistic `name` is of, and the last word of its name.
+/// The counts of the cluster or listener that the stat `name` belongs to, and the last word of the name.
 fn place<'f, 'n>(figures: &'f mut Figures, name: &'n str) -> Option<(&'f mut Counts, &'n str)> {
     let (whose, what) = name.rsplit_once('.')?;
     let places = if what.starts_with("downstream_rq_") {

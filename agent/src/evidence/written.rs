@@ -1,4 +1,5 @@
-//! When an object was written: the API server notes it for every author, and a file has its time. And whether its status has followed.
+//! Finds when an object was last written, from its `managedFields` or its file's modification time, and whether its
+//! status has caught up.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
@@ -19,22 +20,22 @@ use crate::provider::Loaded;
 use crate::provider::kube::{Seen, api_resource};
 use crate::translation::journal::{Journal, milliseconds};
 
-/// How long the API server may take: without this time an answer is as good.
+/// The timeout for the API server. It is short because the write time is optional in a response.
 const ANSWER_LIMIT: Duration = Duration::from_secs(2);
 
-/// How long after a change a status may be under way.
+/// How long a status may lag behind a change before it counts as stale.
 const WRITING: Duration = Duration::from_secs(5);
 
-/// Who knows when objects were written.
+/// The source of objects' write times.
 #[derive(Clone)]
 pub enum Authors {
-    /// The files they stand in.
+    /// The objects' files.
     Files,
     /// The API server.
     Cluster {
-        /// Where it is.
+        /// Its client.
         client: Client,
-        /// In which versions kinds are read.
+        /// The API version in which each kind is read.
         seen: Seen,
     },
 }
@@ -49,7 +50,8 @@ impl std::fmt::Debug for Authors {
 }
 
 impl Authors {
-    /// Those of `objects` whose status in the cluster should be about their generation by now and isn't, with the one it is about.
+    /// The `objects` whose status in the cluster should have caught up with their generation by now but hasn't, each
+    /// with its `observedGeneration`.
     #[must_use]
     pub fn stale(
         &self,
@@ -68,7 +70,7 @@ impl Authors {
             if observed >= generation || journal.of(*kind, key, &[]).1.first().is_some_and(|last| last.seen > settled) {
                 return None;
             }
-            // Of what isn't ours nothing is said.
+            // We write no status for objects that aren't ours.
             let ours = statuses.of(&Subject::new(SubjectKind::named(kind.kind())?, key.clone()))?;
             let is_owed = read::<Observed>(&ours).ok()?.by(&config.controller_name) == generation;
             is_owed.then(|| ((kind.kind().to_owned(), key.clone()), observed))
@@ -99,7 +101,7 @@ impl Authors {
     }
 }
 
-/// When somebody last wrote something else than a status.
+/// The time of the last write that wasn't to a subresource such as the status.
 fn last(entries: &[ManagedFieldsEntry]) -> Option<u64> {
     let authors = entries.iter().filter(|entry| entry.subresource.as_deref().unwrap_or_default().is_empty());
     let latest = authors.filter_map(|entry| entry.time.as_ref()).map(|time| time.0.as_millisecond()).max();

@@ -1,4 +1,4 @@
-//! A connection to one extension server, and a question on it.
+//! The gRPC client for one extension server.
 
 use std::io;
 use std::pin::Pin;
@@ -25,23 +25,23 @@ use tonic::{Code, Request, Status};
 use super::settings::{Address, Retry, Server};
 use crate::tls::client::{Identity, Trust, authorities, cause, client};
 
-/// The service that every server has.
+/// The gRPC service that extension servers implement.
 const SERVICE: &str = "envoygateway.extension.EnvoyGatewayExtension";
-/// How long one attempt may take.
+/// The timeout of one attempt.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
-/// How long it may take until there is a connection.
+/// The connect timeout.
 const CONNECT: Duration = Duration::from_secs(3);
 
-/// What a connection is encrypted with, where it is.
+/// The TLS Secrets of a connection, if it uses TLS.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Proofs {
-    /// The Secret with the authority, if it is there.
+    /// The Secret with the CA, if it exists.
     pub(super) authority: Option<Arc<Secret>>,
-    /// Where we show a certificate the Secret with it, if that is there.
+    /// `Some` if a client certificate is configured: its Secret, if that exists.
     pub(super) identity: Option<Option<Arc<Secret>>>,
 }
 
-/// A connection, which is made when somebody asks and made again when it breaks.
+/// A connection that is opened on first use, and reopened when it breaks.
 #[derive(Clone, Debug)]
 pub(super) struct Connection {
     channel: Channel,
@@ -50,15 +50,15 @@ pub(super) struct Connection {
     longest_question: usize,
 }
 
-/// Bytes that go both ways.
+/// A bidirectional byte stream.
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
 impl Connection {
-    /// One to `server`.
+    /// A connection to `server`.
     ///
     /// # Errors
-    /// When what it is to be encrypted with can't be used.
+    /// When its TLS Secrets can't be used.
     pub(super) fn new(server: &Server, proofs: &Proofs) -> anyhow::Result<Self> {
         let Server { name: _, address, tls, retry, longest_answer, longest_question } = server;
         let tls = tls.as_ref().map(|_| ours(proofs)).transpose()?;
@@ -81,7 +81,7 @@ impl Connection {
         })
     }
 
-    /// What the server says, tried as often as it is to be.
+    /// Calls the hook, with the configured retries.
     pub(super) async fn ask(&self, question: &Question) -> Answer {
         let mut pause = self.retry.first_pause;
         let mut attempt = 1;
@@ -133,7 +133,7 @@ fn value<'s>(secret: Option<&'s Secret>, reference: &str, key: &str) -> anyhow::
     secret.value(key).with_context(|| format!("the Secret that service.tls.{reference} names has no {key}"))
 }
 
-/// Our side of TLS.
+/// The client TLS configuration.
 fn ours(proofs: &Proofs) -> anyhow::Result<Arc<ClientConfig>> {
     const AUTHORITY: &str = "certificateRef";
     const IDENTITY: &str = "clientCertificateRef";
@@ -151,7 +151,7 @@ fn ours(proofs: &Proofs) -> anyhow::Result<Arc<ClientConfig>> {
     Ok(Arc::new(client(Trust::Authorities(trusted), identity, &[b"h2"]).map_err(unusable(IDENTITY))?))
 }
 
-/// Why there is no answer. What others wrapped round it says nothing to whoever has to mend it.
+/// The error message for a failed call: the root cause, since the wrapping errors don't help to fix it.
 fn in_words(status: &Status) -> String {
     let message = std::error::Error::source(status).map_or_else(|| status.message().to_owned(), cause);
     match status.code() {
@@ -161,7 +161,7 @@ fn in_words(status: &Status) -> String {
     }
 }
 
-/// Messages pass as bytes: whoever made them encoded them, and whoever needs them decodes them.
+/// A pass-through codec: callers encode requests and decode responses themselves.
 #[derive(Clone, Copy, Debug, Default)]
 struct AsItIs;
 

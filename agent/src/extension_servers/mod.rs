@@ -1,5 +1,5 @@
-//! Asks extension servers what the latest translation wants to know of them. Answers are part of its next input; each holds as
-//! long as the question is the same, also while its server is down.
+//! Makes the extension server calls that the latest translation requests. The responses are input to the next
+//! translation. Each is cached as long as its request is unchanged, even while the server is down.
 
 mod connection;
 pub mod settings;
@@ -23,24 +23,24 @@ use crate::translation::Latest;
 use connection::{Connection, Proofs};
 use settings::{Server, Tls};
 
-/// How long to wait before a question is asked again that got no answer.
+/// The initial backoff after a failed call.
 const FIRST_RETRY: Duration = Duration::from_secs(1);
-/// The longest such wait.
+/// The maximum backoff.
 const LAST_RETRY: Duration = Duration::from_secs(30);
-/// How long an answer counts as fresh: a server may say something else after it was replaced by a newer version.
+/// How long until a response is refreshed. A server may respond differently after an upgrade.
 const FRESH: Duration = Duration::from_mins(5);
-/// How many questions one server has before it at once.
+/// The maximum number of concurrent calls to one server.
 const AT_ONCE: usize = 8;
-/// How long answers wait for others, so that not each of thousands makes a translation.
+/// How long responses are batched, so that thousands of them don't each trigger a translation.
 const GATHER: Duration = Duration::from_millis(50);
 
-/// What is known of one question.
+/// The state of one request.
 #[derive(Debug)]
 struct Known {
     question: Arc<Question>,
     answer: Option<Arc<Answer>>,
     backoff: Backoff,
-    /// When to ask; none while it is before the server.
+    /// When to call next; `None` while a call is in flight.
     due: Option<Instant>,
 }
 
@@ -49,7 +49,8 @@ impl Known {
         Self { question, answer: None, backoff: Backoff::new(FIRST_RETRY, LAST_RETRY), due: Some(now) }
     }
 
-    /// Takes in what came of asking; tells whether that is news. An answer stays when there is none to the same question later.
+    /// Records a call's result, and returns whether the cached answer changed. A failure never replaces a successful
+    /// response.
     fn heard(&mut self, answer: Answer, now: Instant) -> bool {
         let is_given = matches!(answer, Answer::Given(_));
         self.due = Some(now + if is_given { about(FRESH) } else { self.backoff.next_delay() });
@@ -65,14 +66,14 @@ impl Known {
     }
 }
 
-/// A server, as somebody who has questions to it sees it.
+/// The client-side state of one server.
 struct Asked {
     server: Server,
     proofs: Option<Proofs>,
     connection: Result<Connection, String>,
-    /// How many questions are before it.
+    /// The number of calls in flight.
     busy: usize,
-    /// Whether it gave no answer last.
+    /// Whether the last call failed.
     ails: bool,
 }
 
@@ -81,7 +82,7 @@ impl Asked {
         Self { server, proofs: None, connection: Err(String::new()), busy: 0, ails: false }
     }
 
-    /// Connects anew where the Secrets are others than before.
+    /// Recreates the connection if its TLS Secrets have changed.
     fn look(&mut self, resources: &Resources) {
         let secret = |key| resources.secrets().get(key).cloned();
         let proofs = self.server.tls.as_ref().map_or_else(Proofs::default, |Tls { authority, identity }| Proofs {
@@ -94,7 +95,7 @@ impl Asked {
         }
     }
 
-    /// Notes how it fares, and says it where that changed.
+    /// Records whether the server is failing, and logs when that changes.
     fn fares(&mut self, answer: &Answer) {
         let server = &*self.server.name;
         match answer {
@@ -106,7 +107,7 @@ impl Asked {
     }
 }
 
-/// Asks until `stop`.
+/// Calls the extension servers until `stop`.
 pub async fn run(
     servers: Vec<Server>,
     mut latest: Latest,
@@ -145,7 +146,7 @@ pub async fn run(
             answers.send_replace(Arc::new(given.collect()));
             news_since = None;
         }
-        // A question to a busy server has its turn when another one is answered.
+        // A call to a busy server starts when another call to it completes.
         let is_free = |name: &Arc<str>| servers.get(name).is_some_and(|server| server.busy < AT_ONCE);
         let due = known.values().filter(|known| is_free(&known.question.server)).filter_map(|known| known.due);
         let next = due.chain(publish_at.filter(|_| news_since.is_some())).min();
@@ -167,7 +168,8 @@ pub async fn run(
     }
 }
 
-/// What a server says. What can't be served is no answer: it is asked again soon, and the one before stays.
+/// Calls a server. A response that can't be served counts as a failure: the call is retried soon, and the previous
+/// response is kept.
 async fn answer(connection: Result<Connection, String>, question: Arc<Question>) -> Answer {
     let answer = match connection {
         Ok(connection) => connection.ask(&question).await,
@@ -180,7 +182,7 @@ async fn answer(connection: Result<Connection, String>, question: Arc<Question>)
     judged.await.unwrap_or_else(|broken| Answer::Failed { error: broken.to_string() })
 }
 
-/// Takes in what is asked now, and forgets what nobody asks any more.
+/// Adds the requests of `snapshots` to `known`, and drops those that are no longer needed.
 fn take_questions(
     snapshots: &BTreeMap<Arc<str>, gateway_shared::pipeline::Snapshot>,
     known: &mut BTreeMap<QuestionId, Known>,

@@ -1,4 +1,4 @@
-//! How extension servers are reached: the configuration, checked before anybody is asked.
+//! The connection settings of extension servers, validated before any call is made.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -16,23 +16,23 @@ use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::extension_server::ExtensionServer;
 use tonic::Code;
 
-/// The largest message from a server where nothing is said, in bytes.
+/// The default maximum size of a response, in bytes.
 const MESSAGE_LIMIT: usize = 4 * 1024 * 1024;
 
 /// One server.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Server {
-    /// Its name, as questions have it.
+    /// Its name, by which requests refer to it.
     pub name: Arc<str>,
     /// Where it is.
     pub address: Address,
     /// Set where the connection is encrypted.
     pub tls: Option<Tls>,
-    /// How often it is tried.
+    /// Its retry policy.
     pub retry: Retry,
-    /// The largest answer, in bytes.
+    /// The maximum response size, in bytes.
     pub longest_answer: usize,
-    /// The largest question, in bytes; any where nothing is said.
+    /// The maximum request size, in bytes; unlimited by default.
     pub longest_question: usize,
 }
 
@@ -48,24 +48,24 @@ pub enum Address {
 /// The Secrets of a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tls {
-    /// `tls.crt` of it is the authority of the server's certificate.
+    /// The Secret whose `tls.crt` is the CA of the server's certificate.
     pub authority: ObjectKey,
-    /// What we show the server.
+    /// The Secret with our client certificate.
     pub identity: Option<ObjectKey>,
 }
 
-/// How a question is tried again.
+/// The retry policy for calls.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Retry {
-    /// How many times it is asked at most.
+    /// The maximum number of attempts.
     pub attempts: u32,
-    /// The first pause.
+    /// The initial backoff.
     pub first_pause: Duration,
-    /// The longest pause.
+    /// The maximum backoff.
     pub longest_pause: Duration,
-    /// How much longer each pause is than the one before.
+    /// The backoff multiplier.
     pub multiplier: f64,
-    /// After which answers it is asked again.
+    /// The status codes that are retried.
     pub after: Vec<Code>,
 }
 
@@ -73,7 +73,7 @@ impl Server {
     /// All servers that `file` names; Secrets without a namespace are in `namespace`.
     ///
     /// # Errors
-    /// When one can't be asked as it is written.
+    /// When a server's configuration is invalid.
     pub fn all(file: &EnvoyGateway, namespace: &str) -> anyhow::Result<Vec<Self>> {
         ensure!(
             file.extension_manager.is_none() || file.extension_managers.is_empty(),

@@ -1,4 +1,4 @@
-//! Taking a Wasm module out of what it is packed in: gzip, tar, or both.
+//! Extracts a Wasm module from gzip, tar, or both.
 
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
@@ -6,18 +6,18 @@ use std::path::Path;
 use flate2::bufread::GzDecoder;
 use tar::Archive;
 
-/// How every module begins: its format and the version of it that proxies run.
+/// The header of a module: the Wasm magic number, and the version that proxies run.
 const MODULE: &[u8] = b"\0asm\x01\0\0\0";
 const GZIP: &[u8] = &[0x1f, 0x8b];
-/// What stands in a tar, and where.
+/// The offset and value of tar's magic number.
 const TAR: (usize, &[u8]) = (257, b"ustar");
 
-/// How many boxes may be in each other.
+/// The maximum nesting depth of archives.
 const DEPTH: usize = 4;
 /// The file with the module in an image.
 const PLUGIN: &str = "plugin.wasm";
 
-/// Which file of a folder is the module.
+/// Which file of a tar archive is the module.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum File {
     /// The only one, or the first.
@@ -29,7 +29,7 @@ pub(super) enum File {
 /// Copies the module in `packed` to `out`, at most `limit` bytes of it.
 ///
 /// # Errors
-/// Why there is none, in words.
+/// Why no module could be extracted.
 pub(super) fn unpack(packed: impl Read, file: File, out: &mut impl io::Write, limit: u64) -> Result<(), String> {
     open(&mut BufReader::with_capacity(1024, packed), file, out, limit, DEPTH)
 }
@@ -43,7 +43,7 @@ fn open(packed: &mut dyn BufRead, file: File, out: &mut dyn io::Write, limit: u6
     }
     let Some(depth) = depth.checked_sub(1) else { return Err("it is packed too often".to_owned()) };
     if start.starts_with(GZIP) {
-        // What is in front of the module in a folder isn't without end either.
+        // Also bounds the archive entries that precede the module.
         let inside = GzDecoder::new(rest).take(limit.saturating_mul(2));
         return open(&mut BufReader::with_capacity(1024, inside), file, out, limit, depth);
     }
@@ -69,7 +69,7 @@ fn open(packed: &mut dyn BufRead, file: File, out: &mut dyn io::Write, limit: u6
     Err("what is there is no Wasm module".to_owned())
 }
 
-/// The first bytes, and everything with them.
+/// Returns the first bytes, and a reader that still includes them.
 fn peek<'r>(packed: &'r mut dyn BufRead) -> io::Result<(Vec<u8>, Box<dyn BufRead + 'r>)> {
     let (at, magic) = TAR;
     let mut start = Vec::new();

@@ -1,4 +1,4 @@
-//! Asking an OpenID Connect issuer where its endpoints are.
+//! OpenID Connect discovery: fetches an issuer's endpoints.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use super::http::{Http, Named, document, expect_ok};
 use super::reach::Reach;
 use super::{Failure, Question};
 
-/// How long an issuer may take.
+/// The timeout of a discovery request.
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 
 impl Question for Issuer {
@@ -37,7 +37,7 @@ impl Question for Issuer {
     }
 }
 
-/// What an issuer says of itself.
+/// Fetches an issuer's endpoints from its discovery document.
 pub(super) async fn ask(issuer: &Issuer, redirects: Reach) -> Result<Endpoints, Failure> {
     let late = |_| Failure::Passing(format!("no answer within {} s", TIME_LIMIT.as_secs()));
     tokio::time::timeout(TIME_LIMIT, fetch(issuer, redirects)).await.map_err(late)?
@@ -52,10 +52,10 @@ async fn fetch(issuer: &Issuer, redirects: Reach) -> Result<Endpoints, Failure> 
     endpoints(&document(response).await?)
 }
 
-/// What a discovery document says.
+/// Parses a discovery document.
 ///
 /// # Errors
-/// When it is none, or lacks an endpoint that every issuer has.
+/// When it is invalid, or lacks a required endpoint.
 pub fn endpoints(document: &[u8]) -> Result<Endpoints, Failure> {
     match serde_json::from_slice::<Endpoints>(document) {
         Ok(endpoints) if !endpoints.authorization_endpoint.is_empty() && !endpoints.token_endpoint.is_empty() => {

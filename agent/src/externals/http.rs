@@ -1,4 +1,4 @@
-//! Asking servers that policies name, over HTTP: whom to trust, how far to follow, how much to take.
+//! The HTTP client for servers that policies name: trusted CAs, redirect rules and size limits.
 
 use std::io;
 use std::net::IpAddr;
@@ -23,17 +23,17 @@ use crate::tls::client::{Trust, authorities, cause, client};
 
 /// How long connecting may take.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often one question may be redirected.
+/// The maximum number of redirects for one request.
 const REDIRECTS: usize = 10;
 /// The most that is read of a document, in bytes.
 const DOCUMENT_LIMIT: usize = 1024 * 1024;
 
-/// The authorities (PEM) that a policy names, if any.
+/// The CAs (PEM) that a policy names, if any.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Named<'p> {
-    /// They are trusted in the place of those of the system.
+    /// Trusted instead of the system's CAs.
     Instead(&'p str),
-    /// They are trusted beside those of the system.
+    /// Trusted in addition to the system's CAs.
     Besides(&'p str),
 }
 
@@ -41,21 +41,22 @@ pub(super) enum Named<'p> {
 #[derive(Clone, Debug)]
 pub(super) struct Http {
     tls: ClientConfig,
-    /// The host that the policy names; others only redirects lead to.
+    /// The host that the policy names. Other hosts are only reached by redirect.
     host: String,
     redirects: Reach,
 }
 
 impl Http {
-    /// A client for `host`, as a URL names it. Redirects to others lead within `redirects`.
+    /// A client for `host`, as written in a URL. Redirects to other hosts must stay within `redirects`.
     pub(super) fn new(host: &str, authorities: Named<'_>, redirects: Reach) -> Result<Self, Failure> {
         let wrong = |error| Failure::Lasting(format!("the authorities that are named for it can't be used: {error}"));
         let tls = trusting(authorities).map_err(wrong)?;
         Ok(Self { tls, host: host.to_owned(), redirects })
     }
 
-    /// The answer to a GET, whatever its status, and where it came from. Nothing else of an answer is told to anyone: the URL is a
-    /// user's, and may lead to what only the agent can reach. A login is shown to the host in `uri` alone.
+    /// Sends a GET, follows redirects, and returns the response whatever its status. Only its status and origin may be
+    /// reported: the URL is user input, and may lead to a server that only the agent can reach. Credentials are only
+    /// sent to the host in `uri`.
     pub(super) async fn get(&self, mut uri: Uri, mut headers: HeaderMap) -> Result<Response<Incoming>, Failure> {
         for _ in 0..=REDIRECTS {
             let reach = if uri.host() == Some(&*self.host) { Reach::Anywhere } else { self.redirects };
@@ -73,13 +74,13 @@ impl Http {
         Err(Failure::Lasting(format!("it redirects more than {REDIRECTS} times")))
     }
 
-    /// The same over plain text, where only a private address will do.
+    /// A plaintext GET, allowed only to private addresses. Redirects aren't followed.
     pub(super) async fn get_privately(&self, uri: &Uri, headers: &HeaderMap) -> Result<Response<Incoming>, Failure> {
         self.ask(uri, headers, Reach::Private).await
     }
 
     async fn ask(&self, uri: &Uri, headers: &HeaderMap, reach: Reach) -> Result<Response<Incoming>, Failure> {
-        // An address that stands in the URL isn't looked up.
+        // An IP literal bypasses the resolver, so it is checked here.
         let literal = uri.host().map(|host| host.trim_matches(['[', ']'])).and_then(|host| host.parse::<IpAddr>().ok());
         literal.map_or(Ok(()), |ip| reach.check(ip)).map_err(Failure::Lasting)?;
         let mut connector = HttpConnector::new_with_resolver(Resolver::new(reach));
@@ -98,7 +99,7 @@ impl Http {
     }
 }
 
-/// Where a redirect from `uri` leads. Nobody is led from an encrypted connection to one that isn't.
+/// The target of a redirect from `uri`. Redirects from HTTPS to HTTP are rejected.
 fn redirected(uri: &Uri, location: &str) -> Result<Uri, Failure> {
     let wrong = || Failure::Lasting("it redirects to what is no URL".to_owned());
     let (scheme, authority) = (uri.scheme_str().unwrap_or_default(), uri.authority().map_or("", |it| it.as_str()));
@@ -116,12 +117,12 @@ fn redirected(uri: &Uri, location: &str) -> Result<Uri, Failure> {
     }
 }
 
-/// Whether whoever was asked over TLS answered in plain text.
+/// Whether the server replied to a TLS handshake in plaintext.
 pub(super) fn speaks_plain_text(failure: &Failure) -> bool {
     matches!(failure, Failure::Passing(words) if words.contains(&rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType).to_string()))
 }
 
-/// Refuses an answer that isn't what was asked for.
+/// Fails unless the status is 200.
 pub(super) fn expect_ok(response: &Response<Incoming>) -> Result<(), Failure> {
     let status = response.status();
     let words = || format!("it answers with status {}", status.as_u16());
@@ -133,7 +134,7 @@ pub(super) fn expect_ok(response: &Response<Incoming>) -> Result<(), Failure> {
     }
 }
 
-/// A document that isn't large.
+/// Reads a small response body into memory, up to the size limit.
 pub(super) async fn document(response: Response<Incoming>) -> Result<Bytes, Failure> {
     let body = Limited::new(response.into_body(), DOCUMENT_LIMIT).collect().await;
     body.map(|body| body.to_bytes()).map_err(|error| Failure::Passing(format!("its answer broke off: {error}")))
@@ -145,7 +146,7 @@ pub(super) async fn save(response: Response<Incoming>, file: std::fs::File, limi
     let cant_write =
         |error: io::Error| Failure::Passing(format!("it can't be written to a file of the agent: {error}"));
     let (mut body, mut file) = (response.into_body(), tokio::fs::File::from_std(file));
-    // Where it says its length, nothing of it has to be read.
+    // If the declared length is too large, fail without reading the body.
     if body.size_hint().lower() > limit {
         return Err(too_large());
     }
@@ -164,7 +165,7 @@ pub(super) async fn save(response: Response<Incoming>, file: std::fs::File, limi
     Ok(hexadecimal(digest.finish().as_ref()))
 }
 
-/// Bytes as a checksum is written.
+/// Encodes bytes as lowercase hex.
 pub(super) fn hexadecimal(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

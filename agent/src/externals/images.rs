@@ -1,5 +1,5 @@
-//! Images at a registry: finding one by its name, and which of its layers has the module. The protocol is that of the OCI
-//! Distribution Specification, the forms of images are those of the Wasm Image Specification.
+//! Finds an image in a registry, and its layer with the Wasm module. The protocol follows the OCI Distribution
+//! Specification, the image formats the Wasm Image Specification.
 
 use gateway_shared::resources::questions::{IMAGE, Login};
 use hyper::body::Incoming;
@@ -14,18 +14,18 @@ use super::logins::{self, Credentials, DOCKER_HUB};
 use super::reach::Reach;
 
 const DOCKER_MANIFEST: &str = "application/vnd.docker.distribution.manifest.v2+json";
-/// The forms of manifests that can be read, those that list manifests of several platforms among them.
+/// The accepted manifest media types, including multi-platform indexes.
 const MANIFESTS: &str = "application/vnd.oci.image.manifest.v1+json, application/vnd.oci.image.index.v1+json, \
                          application/vnd.docker.distribution.manifest.v2+json, \
                          application/vnd.docker.distribution.manifest.list.v2+json";
 
 /// Layers that are the module itself.
 const MODULES: [&str; 2] = ["application/vnd.module.wasm.content.layer.v1+wasm", "application/wasm"];
-/// Layers that are packed folders, with the module in a file.
+/// Layers that are tar archives, with the module in a file.
 const FOLDERS: [&str; 2] =
     ["application/vnd.oci.image.layer.v1.tar+gzip", "application/vnd.docker.image.rootfs.diff.tar.gzip"];
 
-/// What an image is called.
+/// A parsed image reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Name {
     registry: String,
@@ -34,7 +34,7 @@ struct Name {
     version: String,
 }
 
-/// What a manifest says, as far as it matters here; one of several platforms has `manifests` in the place of `layers`.
+/// The relevant fields of a manifest. A multi-platform index has `manifests` instead of `layers`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct Manifest {
@@ -62,19 +62,19 @@ struct Platform {
 #[derive(Debug)]
 pub(super) struct Image {
     registry: Registry,
-    /// The SHA-256 of its manifest, and that of the list in which it was found.
+    /// The SHA-256 of its manifest, and that of the index it was found in.
     pub(super) digests: Vec<String>,
     layer: Descriptor,
 }
 
-/// A registry that answers.
+/// The registry client for one image.
 #[derive(Debug)]
 struct Registry {
     http: Http,
     name: Name,
     scheme: &'static str,
     login: Option<Credentials>,
-    /// What it is shown, once it has asked for it.
+    /// The credentials sent with requests, once the registry has challenged for them.
     shown: Option<Credentials>,
 }
 
@@ -115,7 +115,7 @@ impl Image {
         self.layer.digest.strip_prefix("sha256:").unwrap_or_default()
     }
 
-    /// Whether the module is in a file of a packed folder.
+    /// Whether the layer is a tar archive with the module in a file.
     pub(super) fn is_folder(&self) -> bool {
         FOLDERS.contains(&self.layer.media_type.as_str())
     }
@@ -135,7 +135,8 @@ impl Registry {
         Ok((digest, manifest.map_err(|_| Failure::Lasting("its registry gives no manifest of an image".to_owned()))?))
     }
 
-    /// Something of the image. The first time it turns out how the registry wants to be spoken to.
+    /// Fetches a manifest or blob of the image. The first request also discovers the registry's scheme and
+    /// authentication.
     async fn get(&mut self, what: &str, version: &str) -> Result<Response<Incoming>, Failure> {
         let mut response = self.ask(what, version).await;
         if self.scheme == "https" && response.as_ref().is_err_and(speaks_plain_text) {
@@ -166,7 +167,7 @@ impl Registry {
         }
     }
 
-    /// A token for this image, from where the registry says.
+    /// Fetches a token for this image from the registry's token service at `realm`.
     async fn token(&self, realm: &str) -> Result<Credentials, Failure> {
         #[derive(Deserialize)]
         struct Token {
@@ -202,7 +203,7 @@ fn authorized(credentials: Option<&Credentials>) -> Result<HeaderMap, Failure> {
 fn name(url: &str) -> Option<Name> {
     let name = url.strip_prefix(IMAGE)?;
     let (name, version) = match name.split_once('@') {
-        // A tag beside a digest says nothing more.
+        // With a digest, the tag is ignored.
         Some((name, digest)) => {
             (name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(name, |it| it.0), digest)
         }
@@ -225,7 +226,7 @@ fn name(url: &str) -> Option<Name> {
     all_plain.then(|| Name { registry: registry.to_owned(), repository, version: version.to_owned() })
 }
 
-/// Where a token for pulling from `repository` is had, as a challenge says: `Bearer realm="https://…",service="…"`.
+/// The URL of a pull token for `repository`, from a challenge such as `Bearer realm="https://…",service="…"`.
 fn token_url(challenge: &str, repository: &str) -> Option<String> {
     let (scheme, parameters) = challenge.split_once(' ')?;
     if !scheme.eq_ignore_ascii_case("bearer") {
@@ -241,7 +242,7 @@ fn token_url(challenge: &str, repository: &str) -> Option<String> {
     Some(format!("{realm}{joined}{service}scope=repository:{repository}:pull"))
 }
 
-/// A text as a value in a query.
+/// Percent-encodes a query value.
 fn escaped(text: &str) -> String {
     let escaped = |byte: u8| match byte {
         b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'.' | b'-' | b'_' | b'~' => char::from(byte).to_string(),
@@ -250,10 +251,10 @@ fn escaped(text: &str) -> String {
     text.bytes().map(escaped).collect()
 }
 
-/// Of the images of several platforms the one that is taken: a module runs on all of them.
+/// Picks one image from a multi-platform index. Any will do, since a module runs on all platforms.
 fn of_platform(manifests: &[Descriptor]) -> Option<&Descriptor> {
     let usual = Platform { os: "linux".to_owned(), architecture: "amd64".to_owned() };
-    // What says where an image came from has no platform.
+    // Provenance attestations have the platform `unknown`.
     let mut images = manifests.iter().filter(|it| it.platform.os != "unknown");
     manifests.iter().find(|it| it.platform == usual).or_else(|| images.next())
 }

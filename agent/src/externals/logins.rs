@@ -1,4 +1,4 @@
-//! Logins at registries, as Secrets of type `kubernetes.io/dockerconfigjson` hold them.
+//! Registry credentials from Secrets of type `kubernetes.io/dockerconfigjson`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,12 +12,12 @@ use super::Failure;
 /// The registry of images whose name has none.
 pub(super) const DOCKER_HUB: &str = "index.docker.io";
 
-/// What a registry is shown in `Authorization`: a login, or a token. It is never printed.
+/// The `Authorization` header for a registry: basic credentials or a bearer token. It is never printed.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Credentials(String);
 
 impl Credentials {
-    /// What a registry gave for a login.
+    /// A bearer token that a registry issued.
     pub(super) fn token(token: &str) -> Self {
         Self(format!("Bearer {token}"))
     }
@@ -50,11 +50,11 @@ struct Auth {
     registrytoken: String,
 }
 
-/// The login at `registry`; none where the Secret has none for it, and anybody's rights have to do.
+/// The credentials for `registry`; `None` if the Secret has none, in which case the pull is anonymous.
 pub(super) fn at(registry: &str, secret: &[u8]) -> Result<Option<Credentials>, Failure> {
     let wrong = |words: &str| Failure::Lasting(format!("the Secret with its login {words}"));
     let config: Config = serde_json::from_slice(secret).map_err(|_| wrong("holds no logins in .dockerconfigjson"))?;
-    // The key as it is comes first, then those that name the host in a URL.
+    // An exact key takes precedence over keys that name the host in a URL.
     let mut found = config.auths.iter().filter(|(key, _)| host(key) == registry);
     let Some((_, auth)) = config.auths.get_key_value(registry).or_else(|| found.next()) else { return Ok(None) };
     let Auth { auth, username, password, identitytoken, registrytoken } = auth;
@@ -75,7 +75,7 @@ pub(super) fn at(registry: &str, secret: &[u8]) -> Result<Option<Credentials>, F
     Ok(Some(Credentials(format!("Basic {}", STANDARD.encode(format!("{username}:{password}"))))))
 }
 
-/// The host in a key such as `https://index.docker.io/v1/`; Docker's own registry has several.
+/// The host in a key such as `https://index.docker.io/v1/`. Docker Hub's aliases are normalized.
 fn host(key: &str) -> &str {
     let host = key.strip_prefix("https://").or_else(|| key.strip_prefix("http://")).unwrap_or(key);
     match host.split('/').next().unwrap_or(host) {

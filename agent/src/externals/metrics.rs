@@ -1,4 +1,4 @@
-//! What is counted about questions to others, under Envoy Gateway's names where it has them.
+//! Metrics for external fetches, under Envoy Gateway's names where it has them.
 
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
@@ -27,7 +27,7 @@ struct Outcome {
     status: &'static str,
 }
 
-/// The metrics. Clones count together.
+/// The metrics. Clones share their values.
 #[derive(Clone, Debug, Default)]
 pub struct ExternalsMetrics {
     asked: Family<Outcome, Counter>,

@@ -1,5 +1,5 @@
-//! What translation may not fetch itself: whoever it wants to know of is asked here, and the answers are part of its next
-//! input. An answer that was good stays while its source is down.
+//! Fetches the external data that translation requests but may not fetch itself: OIDC discovery documents and Wasm
+//! modules. The results are input to the next translation. The last good result is kept while its source is down.
 
 mod archive;
 pub mod discovery;
@@ -29,40 +29,40 @@ use self::metrics::ExternalsMetrics;
 use crate::program::backoff::Backoff;
 use crate::program::waiting::{about, changed, sleep_until};
 
-/// How long to wait before somebody who gave no answer is asked again.
+/// The initial backoff after a failed fetch.
 const FIRST_RETRY: Duration = Duration::from_secs(1);
-/// The longest such wait.
+/// The maximum backoff.
 const LAST_RETRY: Duration = Duration::from_mins(5);
-/// How long a good answer counts as fresh.
+/// How long until a good result is refreshed.
 const FRESH: Duration = Duration::from_mins(30);
-/// How often in a row a passing trouble is taken for one before the answer to the question before this one is given up.
+/// After this many consecutive transient failures, a result inherited from a replaced request is dropped.
 const PATIENCE: u32 = 3;
 
-/// Something that is asked of others.
+/// A request for external data.
 pub trait Question: Ord + Send + Sync + 'static {
-    /// What comes of it.
+    /// The result of a successful fetch.
     type Found: PartialEq + Send + Sync;
-    /// What the log and metrics call its kind: the field of a file that tells its answers.
+    /// The name of its kind in logs and metrics. It is also the field for its results in a file.
     const KIND: &'static str;
-    /// How many are asked at once.
+    /// The maximum number of concurrent fetches.
     const AT_ONCE: usize;
 
-    /// Where it leads.
+    /// The URL to fetch.
     fn url(&self) -> &str;
-    /// Whether it is asked in the place of `before`, whose answer goes on until there is one to this.
+    /// Whether this request replaces `before`, whose result is used until this one has its own.
     fn replaces(&self, before: &Self) -> bool;
-    /// Those among all that is wanted.
+    /// The requests of this kind in `wanted`.
     fn among(wanted: &Wanted) -> &BTreeSet<Arc<Self>>;
-    /// Where their answers are told.
+    /// The results of this kind in `externals`.
     fn told(externals: &mut Externals) -> &mut BTreeMap<Arc<Self>, Answer<Self::Found>>;
 }
 
-/// Why there is no answer, in words.
+/// Why a fetch failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
-    /// It may go well next time.
+    /// A transient failure: a retry may succeed.
     Passing(String),
-    /// Whoever was asked says no, or what it has can't be used: it will stay so until somebody changes something.
+    /// A permanent failure: the server refuses, or its content is unusable. It lasts until something is changed.
     Lasting(String),
 }
 
@@ -73,20 +73,20 @@ impl fmt::Display for Failure {
     }
 }
 
-/// What is known of one question.
+/// The state of one request.
 #[derive(Debug)]
 struct Known<T> {
     answer: Option<Answer<T>>,
-    /// Whether that is the answer to the question before this one.
+    /// Whether `answer` is inherited from the request that this one replaced.
     is_inherited: bool,
     failures: u32,
     backoff: Backoff,
-    /// When to ask; none while somebody does.
+    /// When to fetch next; `None` while a fetch is in flight.
     due: Option<Instant>,
 }
 
 impl<T> Known<T> {
-    /// A new question, in the place of one that had the answer `before`.
+    /// A new request, which inherits the result `before` from the one it replaces.
     const fn new(before: Option<Answer<T>>, now: Instant) -> Self {
         let is_inherited = before.is_some();
         Self {
@@ -98,7 +98,7 @@ impl<T> Known<T> {
         }
     }
 
-    /// Takes in what came of asking.
+    /// Records the result of a fetch, and schedules the next one.
     fn heard(&mut self, answer: Result<T, Failure>, now: Instant) {
         match answer {
             Ok(found) => {
@@ -130,7 +130,7 @@ impl<T> Known<T> {
     }
 }
 
-/// Asks for what translation wants to know with `ask`, until `stop`.
+/// Fetches what translation requests, using `ask`, until `stop`.
 pub async fn run<Q: Question, F: Future<Output = Result<Q::Found, Failure>> + Send>(
     mut wanted: watch::Receiver<Arc<Wanted>>,
     answers: watch::Sender<Arc<Externals>>,
@@ -153,7 +153,7 @@ pub async fn run<Q: Question, F: Future<Output = Result<Q::Found, Failure>> + Se
         }
         publish(&known, &answers);
         metrics.failing(Q::KIND, known.values().filter(|known| known.failures > 0).count());
-        // Where as many are asked as may be, the next turn comes when one of them has answered.
+        // At the concurrency limit, the next fetch starts when another one completes.
         let next = known.values().filter_map(|known| known.due).min().filter(|_| asked.len() < Q::AT_ONCE);
         tokio::select! {
             () = stop.cancelled() => return,
@@ -161,7 +161,7 @@ pub async fn run<Q: Question, F: Future<Output = Result<Q::Found, Failure>> + Se
             () = sleep_until(next) => {}
             Some((answer, question)) = asked.next() => {
                 metrics.asked(Q::KIND, answer.is_ok());
-                // One that nobody wants any more has no answer to take in.
+                // The result is dropped if the request is no longer wanted.
                 if let Some(known) = known.get_mut(&question) {
                     let error = answer.as_ref().err().map(ToString::to_string);
                     let was_good = known.is_good() && !known.is_inherited;
@@ -173,7 +173,7 @@ pub async fn run<Q: Question, F: Future<Output = Result<Q::Found, Failure>> + Se
     }
 }
 
-/// Forgets what isn't wanted any more, and takes in what is new.
+/// Syncs `known` with `wanted`: drops obsolete requests and adds new ones.
 fn follow<Q: Question>(known: &mut BTreeMap<Arc<Q>, Known<Q::Found>>, wanted: &BTreeSet<Arc<Q>>, now: Instant) {
     let with_answer = |question: &Arc<Q>| {
         let mut before = known.iter().filter(|(before, _)| question.replaces(before));
@@ -185,7 +185,7 @@ fn follow<Q: Question>(known: &mut BTreeMap<Arc<Q>, Known<Q::Found>>, wanted: &B
     known.extend(new);
 }
 
-/// Logs what came of a question, once when it goes well.
+/// Logs the result of a fetch: every failure, but a success only if there was no good result before.
 fn tell<Q: Question>(question: &Q, error: Option<String>, was_good: bool, known: &Known<Q::Found>) {
     let (kind, url) = (Q::KIND, question.url());
     let Some(error) = error else {
@@ -203,7 +203,7 @@ fn tell<Q: Question>(question: &Q, error: Option<String>, was_good: bool, known:
     warn!(kind, url, error, again_in_seconds = wait, "what a policy depends on isn't there: {meanwhile}");
 }
 
-/// Tells the answers there are, if they are others than before.
+/// Publishes the current results, if they have changed.
 fn publish<Q: Question>(known: &BTreeMap<Arc<Q>, Known<Q::Found>>, answers: &watch::Sender<Arc<Externals>>) {
     let found = known.iter().filter_map(|(question, known)| Some((Arc::clone(question), known.answer.clone()?)));
     let newer: BTreeMap<_, _> = found.collect();

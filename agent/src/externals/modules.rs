@@ -17,9 +17,9 @@ use super::reach::Reach;
 use super::store::{Kept, Store};
 use super::{Failure, Question, images};
 
-/// How long fetching one may take, as in Envoy Gateway.
+/// The timeout of one fetch, as in Envoy Gateway.
 const TIME_LIMIT: Duration = Duration::from_mins(5);
-/// The largest module, in bytes, as in Envoy Gateway; and the largest package with one.
+/// The maximum size of a module in bytes, as in Envoy Gateway. It also applies to the archive that holds one.
 const SIZE_LIMIT: u64 = 256 * 1024 * 1024;
 
 impl Question for ModuleSource {
@@ -45,7 +45,7 @@ impl Question for ModuleSource {
     }
 }
 
-/// Whoever fetches modules.
+/// Fetches and caches modules.
 #[derive(Clone, Debug)]
 pub(super) struct Fetcher {
     pub(super) store: Store,
@@ -54,7 +54,7 @@ pub(super) struct Fetcher {
 }
 
 impl Fetcher {
-    /// The module at `source`, as it is kept or fetched now.
+    /// The module at `source`, from the cache or downloaded now.
     pub(super) async fn fetch(&self, source: &ModuleSource) -> Result<Module, Failure> {
         let question = fingerprint(source);
         let kept = self.store.find(&question);
@@ -108,7 +108,7 @@ impl Fetcher {
             Some(_) => return Err(differs(&found)),
             None => found,
         };
-        // Whoever may read the manifest may have the module, wherever it came from.
+        // A cached layer is reused wherever it came from: access to the manifest is enough.
         let of_layer = format!("layer-{}", image.content_digest());
         if let Some(Kept { sha256, .. }) = self.store.find(&of_layer) {
             return Ok(Kept { sha256, image_sha256: Some(digest) });
@@ -124,7 +124,7 @@ impl Fetcher {
         Ok(kept)
     }
 
-    /// Keeps the module in `packed`, and returns its SHA-256.
+    /// Extracts the module from `packed` into the store, and returns its SHA-256.
     async fn unpack(&self, packed: NamedTempFile, file: File) -> Result<String, Failure> {
         let store = self.store.clone();
         let unpacking = tokio::task::spawn_blocking(move || {
@@ -145,7 +145,7 @@ fn differs(found: &str) -> Failure {
     Failure::Lasting(format!("what is there has the checksum {found}, not that in `sha256`"))
 }
 
-/// What a source goes by on disk: the same for all extensions that ask for the same with the same rights.
+/// The cache key of a source. Extensions that request the same module with the same credentials share it.
 fn fingerprint(source: &ModuleSource) -> String {
     let ModuleSource { extension: _, url, sha256, authorities, login, revision } = source;
     let login = login.as_ref().map(|Login(secret)| &**secret);

@@ -1,5 +1,5 @@
-//! Which addresses a request may go to: whoever names a URL in a policy must not reach through the agent what he couldn't reach
-//! himself, by way of a server that redirects.
+//! SSRF protection: the author of a URL in a policy must not be able to use redirects to reach, through the agent,
+//! addresses they couldn't reach themselves.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -14,17 +14,17 @@ use tower::Service;
 pub(super) enum Reach {
     /// Any.
     Anywhere,
-    /// Those of the internet.
+    /// Public internet addresses.
     Public,
-    /// Those of this machine, cluster or site.
+    /// Addresses of this machine, cluster or site.
     Private,
 }
 
 impl Reach {
-    /// Whether `ip` is one of them.
+    /// Checks that `ip` is allowed.
     ///
     /// # Errors
-    /// What is wrong with it, in words.
+    /// Why it isn't.
     pub(super) fn check(self, ip: IpAddr) -> Result<(), String> {
         match (self, is_public(ip)) {
             (Self::Public, false) => {
@@ -36,7 +36,7 @@ impl Reach {
     }
 }
 
-/// Whether an address belongs to one host of the internet.
+/// Whether an address is a public unicast address.
 fn is_public(ip: IpAddr) -> bool {
     match ip {
         IpAddr::V4(ip) => is_public_v4(ip),
@@ -50,7 +50,8 @@ fn is_public_v4(ip: Ipv4Addr) -> bool {
         || ip.is_loopback()
         || ip.is_link_local()
         || ip.is_documentation()
-        // This network; carriers' own; protocol assignments; benchmarks; multicast and everything above it.
+        // "This network", carrier-grade NAT, IETF protocol assignments, benchmarking, multicast and everything above
+        // it.
         || a == 0
         || a == 100 && (64..128).contains(&b)
         || (a, b, c) == (192, 0, 0)
@@ -62,7 +63,7 @@ fn is_public_v4(ip: Ipv4Addr) -> bool {
 fn is_public_v6(ip: Ipv6Addr) -> bool {
     let segments = ip.segments();
     let [a, b, ..] = segments;
-    // An address of the old internet inside one of the new one leads to the old one.
+    // An IPv6 address that embeds an IPv4 address leads to that IPv4 address.
     let [.., high, low] = segments;
     let inside = |high: u16, low: u16| Ipv4Addr::from((u32::from(high) << 16) | u32::from(low));
     if ip.to_ipv4_mapped().is_some() || segments.starts_with(&[0x64, 0xff9b]) {
@@ -72,11 +73,11 @@ fn is_public_v6(ip: Ipv6Addr) -> bool {
         let [_, high, low, ..] = segments;
         return is_public_v4(inside(high, low));
     }
-    // All that is given out begins with 001; of that, some is for documents, benchmarks and tunnels.
+    // Global unicast is 2000::/3, except for the ranges for documentation, benchmarking and tunnels.
     a & 0xe000 == 0x2000 && !(a == 0x2001 && (b < 0x200 || b == 0xdb8)) && a != 0x3fff
 }
 
-/// Looks names up, and gives only addresses within reach.
+/// A DNS resolver that fails if a name has an address outside `reach`.
 #[derive(Clone, Debug)]
 pub(super) struct Resolver {
     system: GaiResolver,

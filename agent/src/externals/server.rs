@@ -1,5 +1,5 @@
-//! Serves proxies the Wasm modules they are to run: in a cluster over mutual TLS, beside Envoys of this host in plain text. A module
-//! goes by its checksum, which only those know who have it or are told to run it.
+//! Serves Wasm modules to proxies: over mutual TLS in a cluster, in plaintext to Envoys on this host. A module is
+//! addressed by its checksum, which is known only to clients that have the module or are configured to run it.
 
 use std::path::PathBuf;
 
@@ -20,10 +20,10 @@ use crate::program::tasks::Tasks;
 use crate::tls::http::Encrypted;
 use crate::tls::material::{MaterialError, Peers, keep_fresh};
 
-/// What people call it when it ends before its time.
+/// The server's name in error messages.
 const SERVER: &str = "the server of Wasm modules";
 
-/// Serves until `stop`: over TLS to whoever has a certificate of our authority, where there are `certificates`.
+/// Serves until `stop`. With `certificates`, it uses TLS and requires a client certificate from our CA.
 ///
 /// # Errors
 /// When the certificates can't be used as they are now.

@@ -1,4 +1,4 @@
-//! Who begins to ask, and to serve what came of it.
+//! Starts the fetchers of external data, and the Wasm module server.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -20,22 +20,22 @@ use super::{Failure, discovery, run, server};
 use crate::metrics::Metrics;
 use crate::program::tasks::Tasks;
 
-/// How others are asked.
+/// The settings for fetching external data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExternalsSettings {
-    /// The folder of modules; none where there is no place for them.
+    /// The folder for cached modules; `None` if no location is available.
     pub modules: Option<PathBuf>,
-    /// Where proxies get modules; `None` for the usual port of loopback, or another one where that is taken.
+    /// The module server's address; `None` for the default port on loopback, or any free port if that is taken.
     pub address: Option<SocketAddr>,
-    /// Whether who is asked may redirect to private addresses.
+    /// Whether servers may redirect to private addresses.
     pub allow_private_redirects: bool,
 }
 
 impl ExternalsSettings {
-    /// Takes the address where proxies get modules.
+    /// Binds the module server's address.
     ///
     /// # Errors
-    /// When somebody else has it.
+    /// When the address is in use.
     pub async fn bind(&self) -> anyhow::Result<TcpListener> {
         let bind = async |address| {
             let what = "what serves Wasm modules can't listen on";
@@ -52,7 +52,7 @@ impl ExternalsSettings {
     }
 }
 
-/// Asks for what is `wanted` and tells the answers, until `stop`; serves modules at `listener`.
+/// Fetches what is `wanted` and publishes the results, until `stop`. Serves modules on `listener`.
 ///
 /// # Errors
 /// When the certificates can't be used.
@@ -79,7 +79,7 @@ pub fn start(
             server::serve(store.clone(), listener, certificates, tasks, stop)?;
             Ok(Fetcher { store, redirects, metrics: metrics.clone() })
         }
-        // Nobody else has to do without the agent.
+        // Only Wasm fetches fail; the rest of the agent keeps working.
         Err(error) => Err(Failure::Lasting(format!("the agent has no place for modules: {error:#}"))),
     };
     let fetcher = Arc::new(fetcher);

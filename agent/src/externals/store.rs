@@ -1,5 +1,6 @@
-//! Wasm modules on disk, by their SHA-256, and which question each of them answers. They outlive the agent: one that begins again
-//! needs no source to be up. What nobody asked for in a while goes when room is needed.
+//! The on-disk cache of Wasm modules by SHA-256, with an index from request to module. It survives restarts, so a
+//! restarted agent doesn't need the sources to be up. Modules that haven't been used for a while are evicted when space
+//! is needed.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -13,15 +14,15 @@ use tempfile::NamedTempFile;
 use super::http::hexadecimal;
 use crate::program::private_files::{private_folder, replace};
 
-/// The most that modules may take, in bytes, as in Envoy Gateway.
+/// The maximum total size of the modules, in bytes, as in Envoy Gateway.
 const ROOM: u64 = 1024 * 1024 * 1024;
-/// What somebody needs is asked for again within half an hour, which is noted.
+/// A module used within this time isn't evicted. Needed modules are looked up, and so touched, every half hour.
 const IN_USE: Duration = Duration::from_hours(1);
 
-/// An answer that nobody needed for so long goes.
+/// An index entry that is unused for this long is removed.
 const REMEMBERED: Duration = Duration::from_hours(30 * 24);
 
-/// The folder of answers in that of modules.
+/// The subfolder of the index.
 const ANSWERS: &str = "answers";
 
 /// A folder of modules. Several agents may use the same one.
@@ -31,20 +32,20 @@ pub(super) struct Store {
     room: u64,
 }
 
-/// A module that is there.
+/// A cached module.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Kept {
     /// Its SHA-256.
     pub(super) sha256: String,
-    /// That of the image it was in.
+    /// The SHA-256 of the image it came from.
     pub(super) image_sha256: Option<String>,
 }
 
 impl Store {
-    /// The modules in `folder`, which is made where it is missing.
+    /// Opens the store in `folder`, creating the folder if it is missing.
     ///
     /// # Errors
-    /// When there can't be one.
+    /// When the folder can't be created or read.
     pub(super) fn open(folder: &Path) -> anyhow::Result<Self> {
         private_folder(&folder.join(ANSWERS))?;
         private_folder(folder)?;
@@ -58,18 +59,18 @@ impl Store {
         self.folder.join(format!("{sha256}.wasm"))
     }
 
-    /// The module that answers `question`, if it is still there, which is noted.
+    /// The module for `question`, if it is still cached. Marks it as used.
     pub(super) fn find(&self, question: &str) -> Option<Kept> {
         let answer = self.folder.join(ANSWERS).join(question);
         let kept: Kept = serde_json::from_slice(&fs::read(&answer).ok()?).ok()?;
         for file in [self.file(&kept.sha256), answer] {
-            // Where its time can't be set it may go earlier, and is there all the same.
+            // If its modification time can't be set, it may be evicted earlier but is still usable.
             let _ = File::options().append(true).open(file).ok()?.set_modified(SystemTime::now());
         }
         Some(kept)
     }
 
-    /// Notes that a module answers `question`.
+    /// Records in the index that `kept` is the module for `question`.
     ///
     /// # Errors
     /// When it can't be written.
@@ -77,18 +78,18 @@ impl Store {
         replace(&self.folder.join(ANSWERS), question, &serde_json::to_vec(kept)?)
     }
 
-    /// A file for what isn't whole yet. It goes with the value.
+    /// A temporary file for a download in progress. It is deleted on drop.
     ///
     /// # Errors
-    /// When there can't be one.
+    /// When it can't be created.
     pub(super) fn begin(&self) -> io::Result<NamedTempFile> {
         NamedTempFile::new_in(&self.folder)
     }
 
-    /// Keeps a whole module, and returns its SHA-256.
+    /// Stores a complete module, and returns its SHA-256.
     ///
     /// # Errors
-    /// When there is no room for it, or it can't be kept.
+    /// When there is no room for it, or it can't be written.
     pub(super) fn keep(&self, mut module: NamedTempFile) -> io::Result<String> {
         module.flush()?;
         let mut digest = Digest(Context::new(&SHA256));
@@ -131,7 +132,7 @@ impl Store {
         Ok(())
     }
 
-    /// Takes away the modules that were needed least lately, until there is room for `length` bytes more.
+    /// Evicts the least recently used modules until there is room for `length` more bytes.
     fn make_room(&self, length: u64) -> io::Result<()> {
         let modules = self.modules()?;
         let mut taken: u64 = modules.iter().map(|(_, length, _)| length).sum();
@@ -152,7 +153,7 @@ impl Store {
     }
 }
 
-/// A hash as something to write to.
+/// Adapts a hasher to `io::Write`.
 struct Digest(Context);
 
 impl io::Write for Digest {

@@ -1,4 +1,4 @@
-//! Asking one Envoy's admin interface: plain HTTP, every request with its own time limit.
+//! A client for one Envoy's admin interface: plain HTTP, with a timeout per request.
 
 use std::fmt;
 use std::io;
@@ -18,7 +18,7 @@ use tokio_util::either::Either;
 
 use crate::program::sockets;
 
-/// The most that is read of one answer, in bytes. A configuration of 20,000 routes is about 60 MB of JSON.
+/// The maximum size of a response body, in bytes. A configuration of 20,000 routes is about 60 MB of JSON.
 const ANSWER_LIMIT: usize = 256 * 1024 * 1024;
 
 /// Where one Envoy's admin interface listens: `127.0.0.1:19000`, or the path of a socket.
@@ -35,7 +35,7 @@ impl AdminAddress {
     /// Opens a connection.
     ///
     /// # Errors
-    /// When nobody listens there.
+    /// When nothing listens on the address.
     pub async fn connect(&self) -> io::Result<Either<TcpStream, UnixStream>> {
         match self {
             Self::Port(address) => TcpStream::connect(address).await.map(Either::Left),
@@ -60,10 +60,10 @@ pub struct AdminClient {
     time_limit: Duration,
 }
 
-/// Why an admin interface gave no usable answer.
+/// Why a request to the admin interface failed.
 #[derive(Debug, thiserror::Error)]
 pub enum AdminError {
-    /// It could not be reached or broke off.
+    /// The connection failed or broke.
     #[error("Envoy's admin interface at {address} gave no answer to {request}: {cause}")]
     Unreachable {
         /// The admin address.
@@ -73,7 +73,7 @@ pub enum AdminError {
         /// What went wrong.
         cause: String,
     },
-    /// It took too long.
+    /// The request timed out.
     #[error("Envoy's admin interface at {address} did not answer {request} within {} ms", limit.as_millis())]
     TimedOut {
         /// The admin address.
@@ -83,37 +83,37 @@ pub enum AdminError {
         /// The limit that was reached.
         limit: Duration,
     },
-    /// It answered something we can't read.
+    /// The response has an unexpected status or body.
     #[error("Envoy's admin interface at {address} answered {request} with {what}")]
     Unexpected {
         /// The admin address.
         address: AdminAddress,
         /// Method and path.
         request: String,
-        /// What it answered.
+        /// A description of the response.
         what: String,
     },
 }
 
 impl AdminClient {
-    /// A client of the interface at `address` that waits for an answer as long as `time_limit`.
+    /// A client for the admin interface at `address`, with `time_limit` as the request timeout.
     #[must_use]
     pub const fn new(address: AdminAddress, time_limit: Duration) -> Self {
         Self { address, time_limit }
     }
 
-    /// The answer to a GET of `path`, whatever its status.
+    /// Sends a GET to `path` and returns the response, whatever its status.
     ///
     /// # Errors
-    /// When there is no answer in time.
+    /// When there is no response in time.
     pub async fn get(&self, path: &str) -> Result<(StatusCode, Bytes), AdminError> {
         self.request(Method::GET, path).await
     }
 
-    /// The answer to a POST of nothing to `path`, whatever its status.
+    /// Sends an empty POST to `path` and returns the response, whatever its status.
     ///
     /// # Errors
-    /// When there is no answer in time.
+    /// When there is no response in time.
     pub async fn post(&self, path: &str) -> Result<(StatusCode, Bytes), AdminError> {
         self.request(Method::POST, path).await
     }
@@ -190,7 +190,7 @@ impl AdminClient {
     }
 }
 
-/// An error and what caused it, in one line.
+/// Displays an error and its chain of causes on one line.
 struct Causes<'a>(&'a (dyn std::error::Error + 'static));
 
 impl fmt::Display for Causes<'_> {

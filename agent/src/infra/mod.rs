@@ -1,4 +1,4 @@
-//! Where fleets run, and what their proxies are asked and told beside xDS.
+//! Runs fleets, and handles all interaction with their proxies other than xDS.
 
 pub mod admin_client;
 pub mod host;

@@ -1,7 +1,8 @@
-//! What stands beside an Envoy in its pod: it holds the pod's end up until Envoy's connections are drained.
+//! The sidecar in an Envoy pod that delays pod termination until Envoy's connections are drained.
 //!
-//! Two programs share a container. The manager answers the `preStop` hook of the Envoy container once the drain is over;
-//! the drain itself is run by the `preStop` hook of our own. They meet in a file. The image has no shell and little else.
+//! Two processes share the container. The manager answers the Envoy container's `preStop` hook once the drain is over;
+//! the drain itself is run by this container's `preStop` hook. They communicate through a file. The image has no shell
+//! and little else.
 
 use std::io::Write as _;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -21,18 +22,19 @@ use tokio::time::{Instant, sleep};
 
 use crate::infra::admin_client::{AdminAddress, AdminClient, AdminError};
 
-/// The port of the manager, as Envoy Gateway's.
+/// The manager's port, the same as in Envoy Gateway.
 const PORT: u16 = 19_002;
 /// Where Envoy's admin interface listens in its pod.
 const ADMIN: AdminAddress = AdminAddress::Port(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 19_000));
 /// How long Envoy may take to answer.
 const ANSWER_LIMIT: Duration = Duration::from_secs(5);
-/// How often is looked whether the drain is over.
+/// How often to check whether the drain is over.
 const PACE: Duration = Duration::from_secs(1);
-/// The file that says it is, and the folders it may be in: what is writable depends on the image.
+/// The file that marks the drain as over, and the directories it may be in: which is writable depends on the image.
 const READY_FILE: &str = "shutdown-ready";
 const FOLDERS: [&str; 2] = ["/tmp", "/dev/shm"];
-/// Connections that say nothing about clients: the admin interface, readiness and statistics, and counts of one thread.
+/// Stat name parts to exclude from the client connection count: the admin, readiness and stats listeners, and
+/// per-worker counts.
 const NOT_CLIENTS: [&str; 4] = ["admin", "19001", "19003", "worker"];
 
 /// How the manager runs.
@@ -90,10 +92,10 @@ pub fn manage(args: &ManagerArgs) -> anyhow::Result<()> {
     })
 }
 
-/// Drains the Envoy of this pod and says so to the manager.
+/// Drains this pod's Envoy and notifies the manager.
 ///
 /// # Errors
-/// When the manager can't be told.
+/// When the marker file for the manager can't be written.
 pub fn shut_down(args: &ShutdownArgs) -> anyhow::Result<()> {
     runtime()?.block_on(async {
         drain(args, AdminClient::new(ADMIN, ANSWER_LIMIT)).await;
@@ -139,7 +141,7 @@ fn mark_ready() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What is known of a drain. Its decisions are made here, and the time is told to it.
+/// The state machine of a drain. The caller passes in the elapsed time.
 #[derive(Debug)]
 struct Drain<'a> {
     args: &'a ShutdownArgs,
@@ -152,14 +154,14 @@ struct Drain<'a> {
 enum Next {
     /// Make health checks fail; Envoy drains its listeners then too.
     FailHealthChecks,
-    /// Look again later.
+    /// Check again later.
     Wait,
     /// It is over.
     Done(&'static str),
 }
 
 impl Drain<'_> {
-    /// What to do `elapsed` after the start, with so many connections open; `None` when Envoy doesn't say.
+    /// The next step at `elapsed` after the start. `connections` is the number open, `None` if Envoy doesn't report it.
     fn next(&mut self, elapsed: Duration, connections: Option<u64>) -> Next {
         let args = self.args;
         if !self.failing && elapsed >= args.health_check_failure_delay {
@@ -212,7 +214,7 @@ async fn post(envoy: &AdminClient, path: &str) {
     }
 }
 
-/// How many connections of clients are open; `None` when Envoy doesn't say. Where nobody listens there are none.
+/// The number of open client connections; `None` if Envoy doesn't report it. An unreachable Envoy counts as 0.
 async fn connections(envoy: &AdminClient) -> Result<Option<u64>, String> {
     let path = r"/stats?filter=%5Elistener%5C..*%5C.downstream_cx_active%24&format=json";
     match envoy.json(path).await {
@@ -231,11 +233,11 @@ fn client_connections(stats: &Value) -> Option<u64> {
     Some(of_clients.filter_map(|stat| stat.get("value")?.as_u64()).sum())
 }
 
-/// Says something where people look: what a hook prints is thrown away, so it goes where the manager writes.
+/// Logs a message. A hook's output is discarded, so a hook writes to the manager's stdout instead.
 fn say(words: &str) {
     let of_a_hook = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() && std::process::id() != 1;
     let manager = of_a_hook.then(|| std::fs::File::options().append(true).open("/proc/1/fd/1").ok()).flatten();
-    // There is nobody else to tell.
+    // There is nowhere to report a failed write.
     let _ = match manager {
         Some(mut file) => writeln!(file, "{words}"),
         None => writeln!(std::io::stdout(), "{words}"),

@@ -1,7 +1,7 @@
-//! The webhook that tells proxies the zone of their node: when a pod of a fleet is bound to a node, the binding gets the
-//! zone as an annotation, which the API server hands on to the pod, where the proxy's environment takes it from.
+//! The webhook that gives proxies their node's zone. When a fleet's pod is bound to a node, it annotates the Binding
+//! with the zone. The API server copies the annotation to the pod, where it feeds the proxy's environment.
 //!
-//! It never refuses anything: a proxy without its zone is better than none.
+//! It never denies a request: a proxy without a zone is better than no proxy.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
@@ -32,14 +32,14 @@ use crate::metrics::Metrics;
 use crate::tls::http::Encrypted;
 use crate::tls::material::{Peers, keep_fresh};
 
-/// The port it listens on, as the webhook's configuration says.
+/// The port it listens on, as in the webhook configuration.
 const PORT: u16 = 9443;
-/// The path it is asked at.
+/// The path it serves.
 const PATH: &str = "/inject-pod-topology";
-/// The label of nodes, and the annotation of pods.
+/// The zone label of nodes, also used as the annotation on pods.
 const ZONE: &str = "topology.kubernetes.io/zone";
 
-/// How one binding went.
+/// The metric labels for the result of one Binding.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct Event {
     status: &'static str,
@@ -53,8 +53,7 @@ pub struct TopologyWebhook {
 }
 
 impl TopologyWebhook {
-    /// Serves until `stop`, with the certificate in a directory. What keeps it from doing so is said and no more: fleets
-    /// come up all the same.
+    /// Serves until `stop`, with the certificate from a directory. A failure is only logged: fleets still start.
     pub fn start(
         client: Client,
         certificates: PathBuf,
@@ -80,7 +79,7 @@ impl TopologyWebhook {
         let listener = TcpListener::bind(&any.map(|ip| SocketAddr::new(ip, PORT))[..])
             .await
             .with_context(|| format!("can't listen on port {PORT}"))?;
-        // The API server shows no certificate: what it asks is no secret, and what it is told it may have.
+        // The API server presents no client certificate, and neither requests nor responses hold secrets.
         let (current, refresh) = keep_fresh(certificates, watch::channel(Peers::Anyone).1, stop.clone())?;
         tasks.spawn(refresh);
         let router = Router::new().route(PATH, post(inject)).with_state(self);
@@ -89,7 +88,7 @@ impl TopologyWebhook {
         Ok(())
     }
 
-    /// The zone of the node that `binding` names, if it is about a proxy; otherwise why not.
+    /// The zone of the Binding's target node, if the pod is a proxy; otherwise the reason to skip it.
     async fn zone(&self, request: &AdmissionRequest<DynamicObject>) -> Result<String, Skipped> {
         let binding = request.object.as_ref().ok_or(Skipped::NoAction)?;
         let node = binding.data.pointer("/target/name").and_then(Value::as_str).filter(|node| !node.is_empty());
@@ -147,7 +146,7 @@ fn is_proxy<'a>(label: impl Fn(&str) -> Option<&'a str>) -> bool {
         && (owned(OWNING_GATEWAY_NAME) || owned(OWNING_GATEWAY_CLASS))
 }
 
-/// What is done to a binding. The zone is quoted: it becomes part of a document.
+/// The JSON patch for a Binding. The zone is quoted because it is later substituted into a document.
 fn patch(annotated: bool, zone: &str) -> Value {
     let zone = Value::from(zone).to_string();
     if annotated {

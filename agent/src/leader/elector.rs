@@ -1,8 +1,8 @@
-//! The rules of the Lease, without IO: whose it is, when it may be taken over, and what is written then.
+//! The leader election rules, without IO: who holds the Lease, when it may be taken over, and what is written then.
 //!
-//! They are those of client-go's `leaderelection`, so that an agent and an Envoy Gateway, or two agents, never lead at
-//! the same time: clocks of other machines are never compared with ours. A lease is over when the record hasn't changed
-//! for its duration by our own clock.
+//! They match client-go's `leaderelection`, so that an agent and an Envoy Gateway, or two agents, never lead at the
+//! same time. Other machines' clocks are never compared with ours: a lease expires when its record hasn't changed for
+//! its duration, by our own clock.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +10,7 @@ use k8s_openapi::api::coordination::v1::LeaseSpec;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use k8s_openapi::jiff::Timestamp;
 
-/// What a Lease says.
+/// The election record in a Lease.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Record {
     /// Who holds it; empty when it was given back.
@@ -19,14 +19,14 @@ pub(super) struct Record {
     pub(super) seconds: i32,
     /// When the holder took it.
     pub(super) acquired: Option<Timestamp>,
-    /// When the holder last said it was alive, by its own clock.
+    /// When the holder last renewed it, by the holder's clock.
     pub(super) renewed: Option<Timestamp>,
     /// How often it went from one holder to another.
     pub(super) transitions: i32,
 }
 
 impl Record {
-    /// What `spec` says. Strategies of coordinated election are another protocol, which nobody speaks here.
+    /// Reads the record from `spec`. The fields for coordinated leader election, a different protocol, are ignored.
     pub(super) fn read(spec: &LeaseSpec) -> Self {
         let LeaseSpec {
             holder_identity,
@@ -46,7 +46,7 @@ impl Record {
         }
     }
 
-    /// Writes itself into a Lease.
+    /// The record as a Lease spec.
     pub(super) fn spec(&self) -> LeaseSpec {
         let Self { holder, seconds, acquired, renewed, transitions } = self;
         LeaseSpec {
@@ -66,13 +66,13 @@ impl Record {
 pub(super) enum Step {
     /// There is no Lease: make it.
     Create(Record),
-    /// The lease is ours, or nobody's any more: write this, if the Lease is still the one that was read.
+    /// The lease is ours, released or expired: write this, unless the Lease has changed since it was read.
     Update(Record),
     /// Somebody else holds it.
     Wait,
 }
 
-/// One who would lead, and what it has seen of the Lease.
+/// A candidate, and its last observation of the Lease.
 #[derive(Debug)]
 pub(super) struct Elector {
     identity: String,
@@ -81,7 +81,7 @@ pub(super) struct Elector {
 }
 
 impl Elector {
-    /// Somebody who has seen nothing yet.
+    /// A candidate that hasn't observed the Lease yet.
     pub(super) fn new(identity: &str, duration: Duration) -> Self {
         let seconds = i32::try_from(duration.as_secs()).unwrap_or(i32::MAX).max(1);
         Self { identity: identity.to_owned(), seconds, seen: None }
@@ -97,7 +97,7 @@ impl Elector {
         self.seen.as_ref().map(|(record, _)| record.holder.as_str()).filter(|holder| !holder.is_empty())
     }
 
-    /// What is to be done about the Lease that was `found` at `now`; `wall` is what a watch on the wall says then.
+    /// The next step for the Lease that was `found` at `now`. `wall` is the wall-clock time.
     pub(super) fn next(&mut self, found: Option<Record>, now: Instant, wall: Timestamp) -> Step {
         let Some(found) = found else {
             self.seen = None;
@@ -117,7 +117,7 @@ impl Elector {
         }
     }
 
-    /// What is written to keep the lease without looking at it first; `None` when it isn't ours.
+    /// The record that renews the lease without reading it first; `None` when it isn't ours.
     pub(super) fn renewal(&self, wall: Timestamp) -> Option<Record> {
         let (record, _) = self.seen.as_ref().filter(|_| self.holds())?;
         Some(self.claim(record.acquired.unwrap_or(wall), wall, record.transitions))
@@ -128,7 +128,7 @@ impl Elector {
         self.seen = Some((record, now));
     }
 
-    /// What is written to give the lease back; `None` when it isn't ours.
+    /// The record that releases the lease; `None` when it isn't ours.
     pub(super) fn release(&self, wall: Timestamp) -> Option<Record> {
         let (record, _) = self.seen.as_ref().filter(|_| self.holds())?;
         Some(Record {

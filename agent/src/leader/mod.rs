@@ -1,4 +1,4 @@
-//! Which of several replicas writes: the one that holds the Lease.
+//! Leader election: only the replica that holds the Lease writes to the cluster.
 
 mod elector;
 
@@ -30,15 +30,15 @@ pub struct Election {
     pub namespace: String,
     /// Its name.
     pub lease: String,
-    /// Who we are: the pod's name and something that no other process has.
+    /// Our identity: the pod's name plus a suffix that is unique to this process.
     pub identity: String,
     /// For how long a lease is good.
     pub lease_duration: Duration,
     /// For how long a leader goes on trying to renew before it gives up.
     pub renew_deadline: Duration,
-    /// How long is waited between tries.
+    /// The interval between attempts.
     pub retry_period: Duration,
-    /// Whether every replica leads: there is only one.
+    /// Whether election is off, so that every replica leads. Meant for a single replica.
     pub disabled: bool,
 }
 
@@ -47,7 +47,7 @@ struct Named {
     name: String,
 }
 
-/// Takes part until `stop`, and then gives the lease back. The value is whether we lead.
+/// Runs the election until `stop`, then releases the lease. The returned value is whether we lead.
 pub fn start(
     client: Client,
     election: Election,
@@ -64,7 +64,7 @@ pub fn start(
     let gauge = status.get_or_create_owned(&Named { name: election.lease.clone() });
     gauge.set(0);
     let voice = Voice { leads, gauge };
-    // One that is gone would lead for ever.
+    // Essential, because if this task died, the replica would consider itself the leader forever.
     tasks.essential("the election of the leader", async move {
         if election.disabled {
             voice.say(true);
@@ -77,7 +77,7 @@ pub fn start(
     receiver
 }
 
-/// Tells everyone whether we lead.
+/// Publishes whether we lead, to a channel and a gauge.
 struct Voice {
     leads: Sender<bool>,
     gauge: Gauge<i64, AtomicI64>,
@@ -90,14 +90,14 @@ impl Voice {
     }
 }
 
-/// One who would lead.
+/// A participant in the election.
 struct Candidate {
     leases: Api<Lease>,
     election: Election,
     elector: Elector,
     /// The Lease as we last read or wrote it.
     lease: Option<Lease>,
-    /// What went wrong the last time, so that it is said once.
+    /// The last error, so that it is logged only once.
     trouble: Option<String>,
     voice: Voice,
 }
@@ -168,7 +168,7 @@ impl Candidate {
                     for_ = ?self.election.renew_deadline,
                     "the lease could not be renewed for too long: this replica no longer writes"
                 );
-                // Whoever takes it now is right; we start from nothing known.
+                // Another replica may rightly take it now, so forget what we observed.
                 self.elector = Elector::new(&self.election.identity, self.election.lease_duration);
                 self.lease = None;
                 return;
@@ -176,9 +176,9 @@ impl Candidate {
         }
     }
 
-    /// Looks at the lease, and takes or renews it where that is right.
+    /// Tries once to acquire or renew the lease.
     async fn attempt(&mut self) -> Result<(), String> {
-        // Whoever leads needn't look: if the Lease is another by now, the write fails.
+        // The leader can skip the read: if the Lease has changed, the write conflicts.
         if let (Some(record), Some(lease)) = (self.elector.renewal(Timestamp::now()), self.lease.clone())
             && self.write(lease, record).await?
         {
@@ -202,13 +202,13 @@ impl Candidate {
                 self.elector.wrote(record, Instant::now());
                 Ok(())
             }
-            // Somebody was faster.
+            // Another replica created it first.
             Err(kube::Error::Api(status)) if status.code == 409 => Ok(()),
             Err(error) => Err(error.to_string()),
         }
     }
 
-    /// Writes `record` into `lease`, if that is still what the cluster has; says whether it was.
+    /// Writes `record` into `lease`. Returns `false` if the Lease has changed or been deleted since it was read.
     async fn write(&mut self, lease: Lease, record: Record) -> Result<bool, String> {
         let Lease { metadata, spec } = lease;
         let said = spec.unwrap_or_default();
@@ -216,7 +216,7 @@ impl Candidate {
         let lease = Lease { metadata, spec: Some(spec) };
         match self.leases.replace(&self.election.lease, &PostParams::default(), &lease).await {
             Ok(written) => {
-                // What the API server has counts: it keeps times to the microsecond.
+                // Use the record as stored: the API server keeps times only to the microsecond.
                 let record = written.spec.as_ref().map_or(record, Record::read);
                 self.lease = Some(written);
                 self.elector.wrote(record, Instant::now());
@@ -227,7 +227,7 @@ impl Candidate {
         }
     }
 
-    /// Gives the lease back, so that nobody has to wait for its end.
+    /// Releases the lease, so that other replicas needn't wait for it to expire.
     async fn release(&mut self) {
         match tokio::time::timeout(RELEASE_TIMEOUT, self.give_back()).await {
             Ok(Ok(true)) => info!(lease = self.election.lease, "gave the lease back"),
@@ -243,7 +243,7 @@ impl Candidate {
         if self.write(lease, record).await? {
             return Ok(true);
         }
-        // A renewal may have been on its way when we were told to stop.
+        // A renewal may have been in flight when we were stopped.
         let lease = self.leases.get(&self.election.lease).await.map_err(|error| error.to_string())?;
         let found = lease.spec.as_ref().map(Record::read);
         self.elector.next(found, Instant::now(), Timestamp::now());
@@ -253,7 +253,7 @@ impl Candidate {
         }
     }
 
-    /// Says what is wrong once, and when it no longer is.
+    /// Logs each new error once, and the recovery.
     fn report(&mut self, result: Result<(), String>) {
         let trouble = result.err();
         if trouble != self.trouble {
@@ -269,7 +269,7 @@ impl Candidate {
     }
 }
 
-/// Up to a fifth more, so that replicas that start together don't ask together for ever.
+/// Adds up to 20%, so that replicas that start together don't keep polling in lockstep.
 fn with_jitter(period: Duration) -> Duration {
     let nanos = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.subsec_nanos());
     period + period.mul_f64(f64::from(nanos % 1_000) / 5_000.0)

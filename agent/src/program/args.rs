@@ -1,4 +1,4 @@
-//! What `gateway-agent` can be told on its command line.
+//! The command line of `gateway-agent`.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -179,10 +179,10 @@ pub enum LogFormat {
     Json,
 }
 
-/// Reads a number of seconds, which may be a fraction.
+/// Parses a number of seconds, which may be fractional.
 ///
 /// # Errors
-/// When it is none.
+/// When `text` is not such a number.
 pub(crate) fn seconds(text: &str) -> Result<Duration, String> {
     text.trim_end_matches('s')
         .parse()

@@ -24,7 +24,7 @@ impl Backoff {
         delay
     }
 
-    /// Begins again: the last attempt went well.
+    /// Resets the delay after a successful attempt.
     pub const fn reset(&mut self) {
         self.next = self.first;
     }

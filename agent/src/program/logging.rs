@@ -1,4 +1,4 @@
-//! The log: structured, for people or for machines, and as talkative as it is told to be while it runs.
+//! Structured logging, as text or JSON, with a level that can be changed at runtime.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -9,7 +9,7 @@ use tracing_subscriber::{EnvFilter, Registry, reload};
 
 use crate::program::args::LogFormat;
 
-/// The knob of the log level. Clones turn the same knob.
+/// A handle for reading and changing the log level. Clones share the level.
 #[derive(Clone)]
 pub struct LogLevel {
     filter: Option<reload::Handle<EnvFilter, Registry>>,
@@ -22,10 +22,10 @@ impl fmt::Debug for LogLevel {
     }
 }
 
-/// Begins to log to standard error.
+/// Starts logging to standard error.
 ///
 /// # Errors
-/// When `level` is not one.
+/// When `level` is invalid.
 pub fn start(level: &str, format: LogFormat) -> Result<LogLevel, String> {
     let (filter, handle) = reload::Layer::new(parse(level)?);
     let registry = tracing_subscriber::registry().with(filter);
@@ -41,7 +41,7 @@ pub fn start(level: &str, format: LogFormat) -> Result<LogLevel, String> {
 }
 
 impl LogLevel {
-    /// A knob without a log, for an agent inside a test.
+    /// A handle that controls no logger, for an agent inside a test.
     #[must_use]
     pub fn unconnected() -> Self {
         Self { filter: None, level: Arc::new(Mutex::new("off".to_owned())) }
@@ -67,8 +67,8 @@ impl LogLevel {
     }
 }
 
-/// The client of the API server logs every attempt that fails, at any level. What is worth saying of that is said once,
-/// by whoever made the attempt; a level may still name these modules.
+/// Silences the Kubernetes client, which logs every failed attempt, at various levels. The callers log the relevant
+/// errors once. A log level can still enable these modules by name.
 const SAID_ELSEWHERE: &str = "kube_client=off,kube_runtime=off";
 
 fn parse(level: &str) -> Result<EnvFilter, String> {

@@ -1,4 +1,4 @@
-//! What any daemon has: a command line, a log, files and sockets of its own, and tasks that end.
+//! General daemon support: command line, logging, private files and sockets, and task shutdown.
 
 pub mod args;
 pub mod backoff;

@@ -1,4 +1,4 @@
-//! Files on this host that hold secrets: nobody but our own user reads them.
+//! Local files that hold secrets and are readable only by our own user.
 
 use std::fs::{DirBuilder, OpenOptions, Permissions};
 use std::io::{self, Write as _};
@@ -7,10 +7,10 @@ use std::path::Path;
 
 use anyhow::Context as _;
 
-/// Makes a folder that nobody else enters, or makes an existing one so.
+/// Creates a directory with mode 0700, or sets that mode on an existing one.
 ///
 /// # Errors
-/// When there can't be one, or it is somebody else's.
+/// When it can't be created, or another user owns it.
 pub(crate) fn private_folder(path: &Path) -> anyhow::Result<()> {
     DirBuilder::new()
         .recursive(true)
@@ -20,7 +20,7 @@ pub(crate) fn private_folder(path: &Path) -> anyhow::Result<()> {
         .with_context(|| format!("can't make the folder {} for nobody but us", path.display()))
 }
 
-/// Puts a file with `content` in the place of `folder/name`, at once: whoever reads it sees the old one or the new one.
+/// Atomically replaces `folder/name` with `content`: readers see either the old file or the new one.
 ///
 /// # Errors
 /// When it can't be written.

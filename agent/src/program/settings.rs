@@ -1,4 +1,4 @@
-//! What one agent runs with: the command line and the configuration file, made into one value.
+//! An agent's settings, merged from the command line and the configuration file.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ use crate::externals::start::ExternalsSettings;
 use crate::program::args::{Args, LogFormat};
 use crate::rate_limit::RateLimitSettings;
 
-/// The image of the agent where its surroundings name none.
+/// The agent's image, unless the environment names one.
 pub const DEFAULT_IMAGE: &str = concat!("ghcr.io/gateway-agent/gateway-agent:v", env!("CARGO_PKG_VERSION"));
 
 /// The port of the xDS server, as in Envoy Gateway's Service.
@@ -32,43 +32,43 @@ const XDS_PORT: u16 = 18000;
 /// Where the certificates of the control plane are mounted, as in Envoy Gateway's Deployment.
 const CERTIFICATES: &str = "/certs";
 
-/// Where Wasm modules are kept: in a cluster in a folder of our own in the volume that Envoy Gateway's Deployment has for them, on a
-/// host in the state directory.
+/// Where Wasm modules are cached. In a cluster: our own directory in the Wasm volume of Envoy Gateway's Deployment. On
+/// a host: in the state directory.
 const CLUSTER_MODULES: &str = "/var/lib/eg/wasm/modules";
 const HOST_MODULES: &str = "wasm";
 
-/// The port metrics are served on unless something else is said.
+/// The default metrics port.
 const METRICS_PORT: u16 = 19001;
 
-/// The port the kubelet asks for health, as in Envoy Gateway's Deployment.
+/// The port for the kubelet's health probes, as in Envoy Gateway's Deployment.
 const HEALTH_PORT: u16 = 8081;
 
-/// What one agent runs with.
+/// An agent's settings.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Settings {
     /// The files and folders objects are read from; none when they come from a cluster.
     pub files: Vec<PathBuf>,
     /// The cluster objects come from and fleets run in; `None` for files and this host.
     pub cluster: Option<ClusterSettings>,
-    /// What translation needs to know.
+    /// The translation settings.
     pub translation: Config,
-    /// How Envoys run on this host; `None` when somebody else runs them.
+    /// How Envoys run on this host; `None` when they are not run by the agent on this host.
     pub host: Option<HostSettings>,
     /// The directory of our certificates; `None` to speak plain text.
     pub certificates: Option<PathBuf>,
     /// Where the xDS server listens; `None` for a socket in the state directory, which only Envoys of this host open.
     pub xds_address: Option<SocketAddr>,
-    /// The service that counts requests for all proxies; `None` where none is configured.
+    /// The global rate limit service; `None` if none is configured.
     pub rate_limit: Option<RateLimitSettings>,
-    /// Who is asked about what proxies are served, in order.
+    /// The extension servers, in the order they are called.
     pub extension_servers: Vec<Server>,
-    /// How others are asked for what objects don't tell.
+    /// The settings for fetching external data: OIDC discovery documents and Wasm modules.
     pub externals: ExternalsSettings,
     /// The largest request the xDS server accepts, in bytes.
     pub xds_max_receive_bytes: Option<usize>,
-    /// After what time the xDS server asks a connection to come again.
+    /// The age at which the xDS server asks a client to reconnect.
     pub xds_max_connection_age: Option<Duration>,
-    /// How much longer it may take.
+    /// The grace period after the maximum connection age.
     pub xds_max_connection_age_grace: Option<Duration>,
     /// Where the plugin's API listens; `None` for a socket in the state directory, which only our own user opens.
     pub api_address: Option<SocketAddr>,
@@ -76,13 +76,13 @@ pub struct Settings {
     pub admin_address: SocketAddr,
     /// Where metrics are served; `None` when they are switched off.
     pub metrics_address: Option<SocketAddr>,
-    /// Where the kubelet asks for health and readiness; `None` where nobody asks.
+    /// Where the kubelet's health and readiness probes are served; `None` if they aren't.
     pub health_address: Option<SocketAddr>,
-    /// How much is logged.
+    /// The log level.
     pub log_level: String,
-    /// How it is written.
+    /// The log format.
     pub log_format: LogFormat,
-    /// What the configuration file says that nobody understands.
+    /// Warnings about the configuration file, such as unknown fields.
     pub warnings: Vec<Finding>,
 }
 
@@ -93,13 +93,13 @@ pub struct HostSettings {
     pub state_dir: PathBuf,
     /// The Envoy program, if it was named.
     pub envoy_binary: Option<PathBuf>,
-    /// How long an Envoy goes on without an agent.
+    /// How long an Envoy keeps running without an agent.
     pub grace: Duration,
     /// How long open connections may last, unless an EnvoyProxy says otherwise.
     pub drain_timeout: Duration,
 }
 
-/// What the agent's surroundings say: the environment of its process.
+/// The settings that come from the process environment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Surroundings {
     /// The user's home directory.
@@ -117,7 +117,7 @@ pub struct Surroundings {
 }
 
 impl Surroundings {
-    /// What the environment of this process says. The names are those Envoy Gateway's Deployment sets.
+    /// Reads this process's environment. The variable names are those Envoy Gateway's Deployment sets.
     #[must_use]
     pub fn of_process() -> Self {
         let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
@@ -133,7 +133,7 @@ impl Surroundings {
 }
 
 impl Settings {
-    /// Reads the configuration file and puts the command line on top of it.
+    /// Reads the configuration file; the command line overrides it.
     ///
     /// # Errors
     /// When the file can't be read or asks for what this agent can't do.
@@ -175,14 +175,14 @@ impl Settings {
             .is_some_and(|prometheus| prometheus.disable);
         let xds = config.xds_server.clone().unwrap_or_default();
         let in_cluster = cluster.is_some();
-        // In a pod others have to reach us; on one machine nobody else should.
+        // In a pod, listen on all interfaces; on a host, only on loopback.
         let here = |port| {
             let host = if in_cluster { Ipv4Addr::UNSPECIFIED } else { Ipv4Addr::LOCALHOST };
             SocketAddr::new(IpAddr::V4(host), port)
         };
         let mounted = surroundings.certificates.clone().filter(|_| in_cluster);
         let certificates = args.certs_dir.clone().or(mounted);
-        // Where Envoys run here and nothing else is said, there are sockets.
+        // When Envoys run on this host, the default is a Unix socket.
         let listens = |named: Option<SocketAddr>, port| named.or_else(|| host.is_none().then(|| here(port)));
         let (xds_address, api_address) = (listens(args.xds_address, XDS_PORT), listens(args.api_address, API_PORT));
         if in_cluster && certificates.is_none() {
@@ -210,7 +210,7 @@ impl Settings {
                 let state = host.as_ref().map(|host| host.state_dir.clone()).or_else(|| args.state_dir.clone());
                 state.or_else(home).map(|state| state.join(HOST_MODULES))
             },
-            // Without certificates there is nobody to serve but Envoys of this machine.
+            // Without certificates, only Envoys on this machine are served by default.
             address: args.wasm_address.or_else(|| certificates.as_ref().map(|_| here(MODULE_PORT))),
             allow_private_redirects: args.allow_private_redirects,
         };
@@ -250,7 +250,7 @@ impl Settings {
         })
     }
 
-    /// What differs in `newer` and makes another agent of this one, as people call it: all but the log.
+    /// Human-readable names of the settings that differ in `newer` and need a restart: all except logging.
     #[must_use]
     pub fn differences(&self, newer: &Self) -> Vec<&'static str> {
         let Self {
@@ -301,14 +301,14 @@ impl Settings {
     }
 }
 
-/// The time a field of the configuration says, which can't be none at all.
+/// Validates that a duration of the configuration, if set, is greater than zero.
 fn positive(time: Option<gateway_shared::api::duration::Duration>, field: &str) -> anyhow::Result<Option<Duration>> {
     let Some(time) = time else { return Ok(None) };
     let nanos = u64::try_from(time.as_nanos()).ok().filter(|nanos| *nanos > 0);
     nanos.map(|nanos| Some(Duration::from_nanos(nanos))).with_context(|| format!("{field} must be greater than zero"))
 }
 
-/// Refuses what would leave proxies with a rate limit service that can't be made or that anybody can talk to.
+/// Rejects a rate limit configuration that can't be rendered or would be served to anyone in plain text.
 fn check_rate_limit(
     settings: &RateLimitSettings,
     cluster: Option<&ClusterSettings>,
@@ -329,7 +329,7 @@ fn check_rate_limit(
     bail!("{}", faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))
 }
 
-/// In a cluster nothing that matters is said to others in plain text.
+/// In a cluster, rejects a plain-text listener on anything but loopback.
 fn refuse_plain_text(address: Option<SocketAddr>, what: &str, flag: &str) -> anyhow::Result<()> {
     let Some(address) = address.filter(|address| !address.ip().is_loopback()) else { return Ok(()) };
     bail!(
@@ -339,7 +339,7 @@ fn refuse_plain_text(address: Option<SocketAddr>, what: &str, flag: &str) -> any
     )
 }
 
-/// Whether objects come from a cluster: what an empty file says, too.
+/// Whether objects come from a cluster, which is also the default for an empty file.
 fn runs_in_cluster(config: &EnvoyGateway) -> bool {
     config.provider.as_ref().is_none_or(|provider| provider.r#type == ProviderType::Kubernetes)
 }
@@ -398,7 +398,7 @@ fn host_settings(
         (None, None, None) => bail!("there is no home directory (HOME): name a directory with --state-dir"),
     };
     Ok(HostSettings {
-        // Guards work in directories of their own, so that names have to be whole.
+        // Guards have their own working directories, so paths must be absolute.
         state_dir: std::path::absolute(&state_dir)?,
         envoy_binary: args.envoy_binary.clone(),
         grace: args.orphan_grace,
@@ -417,7 +417,7 @@ fn admin_address(address: Option<&EnvoyGatewayAdminAddress>) -> anyhow::Result<S
     Ok(SocketAddr::new(host, port))
 }
 
-/// The components Envoy Gateway's configuration knows, and which of our modules they are.
+/// Maps the log components of Envoy Gateway's configuration to our modules.
 const COMPONENTS: &[(&str, &[&str])] = &[
     ("provider", &["gateway_agent::provider", "files"]),
     ("gateway-api", &["gateway_agent::translation"]),
@@ -427,7 +427,7 @@ const COMPONENTS: &[(&str, &[&str])] = &[
     ("infrastructure", &["gateway_agent::infra", "envoy"]),
 ];
 
-/// A level as the agent's own log knows it: it has none above errors.
+/// Maps a level to the agent's own log levels, which have none above `error`.
 const fn of_agent(level: &LogLevel) -> &'static str {
     match level {
         LogLevel::Critical => LogLevel::Error.as_str(),

@@ -1,4 +1,4 @@
-//! Unix sockets on this host: nobody but our own user opens those we listen on. What passes through them holds private keys.
+//! Unix sockets that only our own user can connect to, since they carry private keys.
 
 use std::fs::{File, Permissions};
 use std::io;
@@ -11,11 +11,11 @@ use tokio::net::{UnixListener, UnixStream};
 
 use crate::program::private_files::private_folder;
 
-/// Listens on `path`, in a private folder of its own. What an earlier agent left there goes: whoever calls this holds the
-/// lock of the state directory.
+/// Listens on `path`, in a private directory. A socket left by an earlier agent is removed, so the caller must hold the
+/// state directory's lock.
 ///
 /// # Errors
-/// When that can't be.
+/// When the directory or the socket can't be created.
 pub fn listen(path: &Path) -> anyhow::Result<UnixListener> {
     path.parent().map_or(Ok(()), private_folder)?;
     drop(std::fs::remove_file(path));
@@ -28,13 +28,14 @@ pub fn listen(path: &Path) -> anyhow::Result<UnixListener> {
 /// Connects to the socket at `path`.
 ///
 /// # Errors
-/// When nobody listens there.
+/// When nothing listens there.
 pub async fn connect(path: &Path) -> io::Result<UnixStream> {
     let (short, _folder) = short(path)?;
     UnixStream::connect(short).await
 }
 
-/// The same path through its folder's descriptor, which has to stay open: the name of a socket has room for 107 bytes only.
+/// A short path to the same socket, through a descriptor of its directory that must stay open: socket paths are limited
+/// to 107 bytes.
 fn short(path: &Path) -> io::Result<(PathBuf, File)> {
     let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else {
         return Err(io::Error::from(io::ErrorKind::InvalidFilename));

@@ -1,4 +1,4 @@
-//! The tasks of an agent, and what happens when one ends that it can't do without.
+//! Tracks an agent's tasks and detects when an essential one ends.
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-/// The tasks of one agent. Clones speak of the same ones.
+/// The tasks of one agent. Clones share the same set.
 #[derive(Clone, Debug)]
 pub struct Tasks {
     all: TaskTracker,
@@ -24,13 +24,14 @@ impl Deref for Tasks {
 }
 
 impl Tasks {
-    /// No tasks yet. They all end when `stop` says so.
+    /// An empty set of tasks, which all end when `stop` is cancelled.
     #[must_use]
     pub fn new(stop: CancellationToken) -> Self {
         Self { all: TaskTracker::new(), stop, broken: Arc::new(watch::channel(None).0) }
     }
 
-    /// Runs a task that has to last as long as the agent: without it the agent would look well and do half its work.
+    /// Spawns a task that must run as long as the agent: without it the agent would look healthy but do only part of
+    /// its work.
     pub fn essential(&self, what: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         let (stop, broken) = (self.stop.clone(), Arc::clone(&self.broken));
         let running = tokio::spawn(task);
@@ -48,7 +49,7 @@ impl Tasks {
         });
     }
 
-    /// The same for a task that has no end of its own: it is dropped when the agent stops.
+    /// Like `essential`, for a task that never returns: it is dropped when the agent stops.
     pub fn endless(&self, what: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         let stop = self.stop.clone();
         self.essential(what, async move {
@@ -56,7 +57,7 @@ impl Tasks {
         });
     }
 
-    /// Ends when an essential task has ended before its time, and says which and why.
+    /// Resolves when an essential task ends early, with its name and the reason.
     pub async fn broken(&self) -> String {
         let mut broken = self.broken.subscribe();
         match broken.wait_for(Option::is_some).await {

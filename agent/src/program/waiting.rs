@@ -1,4 +1,4 @@
-//! What loops wait for, when what they wait for may never come.
+//! Futures for event loops that stay pending when there is nothing to wait for.
 
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
@@ -6,14 +6,14 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::watch::Receiver;
 
-/// Ends when there is another value; never, when nobody is left to send one.
+/// Resolves when the value changes; never, if the sender was dropped.
 pub(crate) async fn changed<T>(receiver: &mut Receiver<T>) {
     if receiver.changed().await.is_err() {
         std::future::pending().await
     }
 }
 
-/// Ends at `at`; never, when that isn't known.
+/// Resolves at `at`; never, if it is `None`.
 pub(crate) async fn sleep_until(at: Option<Instant>) {
     match at {
         Some(at) => tokio::time::sleep_until(at.into()).await,
@@ -21,7 +21,7 @@ pub(crate) async fn sleep_until(at: Option<Instant>) {
     }
 }
 
-/// `period`, a tenth shorter or longer at most, by chance: what begins together doesn't end together.
+/// `period` with up to 10% random jitter either way, so that timers started together don't fire together.
 pub(crate) fn about(period: Duration) -> Duration {
     let per_mille = u32::try_from(RandomState::new().hash_one(()) % 201).unwrap_or_default();
     period / 1000 * (900 + per_mille)

@@ -10,34 +10,34 @@ use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::resources::Resources;
 use gateway_shared::resources::decode::Finding;
 
-/// A kind and a key: what names an object.
+/// The kind and key that identify an object.
 pub type Identity = (&'static str, ObjectKey);
 
-/// Where an object is written down.
+/// Where in a file an object is defined.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Origin {
     /// The file.
     pub file: Arc<str>,
     /// The line it begins on, from 1.
     pub line: usize,
-    /// Whether the object is what the file said before it broke or was emptied.
+    /// Whether this is the object's last valid version, kept since the file broke or was emptied.
     pub is_kept: bool,
 }
 
-/// All that the source says now.
+/// A provider's current output.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Loaded {
     /// The objects.
     pub resources: Arc<Resources>,
-    /// Where each stands, for objects from files.
+    /// Where each object is defined, for objects from files.
     pub origins: Arc<BTreeMap<Identity, Origin>>,
-    /// What could not be used, file by file: the objects these files gave before, if any, go on.
+    /// The errors, by file. The objects these files held before, if any, stay in use.
     pub errors: Arc<[Finding]>,
-    /// What was passed over.
+    /// Warnings about input that was ignored.
     pub warnings: Arc<[Finding]>,
-    /// The objects as an earlier agent read them last, where it is known and this one has just begun.
+    /// The objects an earlier agent last read, if they are known and this agent has just started.
     pub earlier: Option<Arc<Resources>>,
-    /// Whether nothing that these files once held may be missing. An agent that starts beside a broken file can't know
-    /// what was in it, and must not take down what may belong to it.
+    /// Whether no object that the files once held can be missing. An agent that starts with a broken file can't know
+    /// its content, and must not take down fleets that may belong to it.
     pub complete: bool,
 }

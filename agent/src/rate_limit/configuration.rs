@@ -1,4 +1,4 @@
-//! What the rate limit service is told to count, made from each translation.
+//! The configuration of the rate limit service, derived from each translation.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::program::waiting::changed;
 use crate::translation::Latest;
 
-/// What is to be counted; equal ones have equal versions, whichever agent made them.
+/// The limits to enforce. Equal configurations have equal versions on all agents.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Configuration {
     /// Its version.
@@ -21,7 +21,7 @@ pub struct Configuration {
 }
 
 impl Configuration {
-    /// What all fleets together ask for.
+    /// The combined configuration of all fleets.
     #[must_use]
     pub fn of(translation: &Translation) -> Self {
         let domains = rate_limit_service::configurations(translation.xds.values().flat_map(|fleet| &fleet.http));
@@ -31,16 +31,16 @@ impl Configuration {
     }
 }
 
-/// The configuration, for whoever serves it; none before everything was read once.
+/// The current configuration, for the server; `None` until all objects have been loaded once.
 pub type Current = watch::Receiver<Option<Arc<Configuration>>>;
 
-/// Tells of each other configuration that translations come to.
+/// Publishes the configuration whenever a translation changes it.
 pub async fn follow(mut latest: Latest, tell: watch::Sender<Option<Arc<Configuration>>>) {
     latest.mark_changed();
     loop {
         changed(&mut latest).await;
         let translated = latest.borrow_and_update().clone();
-        // Limits of what isn't read yet would be lifted.
+        // An incomplete load would remove the limits of objects that haven't been read yet.
         let Some(translated) = translated.filter(|translated| translated.loaded.complete) else { continue };
         let configuration = Configuration::of(&translated.outcome.translation);
         tell.send_if_modified(|before| {

@@ -1,12 +1,12 @@
-//! Which rate limit services are connected to be told their limits, and what they said of them.
+//! Tracks the rate limit services that are connected for their configuration, and their last NACK.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// How long a service may take to come back: it tries again after up to a minute.
+/// How long a service may take to reconnect: its backoff is up to a minute.
 const BACK: Duration = Duration::from_secs(75);
 
-/// All of them.
+/// The connected rate limit services.
 #[derive(Clone, Debug)]
 pub struct Connections {
     state: Arc<Mutex<State>>,
@@ -15,7 +15,7 @@ pub struct Connections {
 #[derive(Debug)]
 struct State {
     open: usize,
-    /// When there was one last, or might have been.
+    /// When a service last disconnected, or else when the agent started.
     last: Instant,
     refused: Option<String>,
 }
@@ -27,7 +27,7 @@ impl Default for Connections {
 }
 
 impl Connections {
-    /// Notes one more, until what is returned is dropped.
+    /// Counts one more connection, until the returned value is dropped.
     #[must_use]
     pub fn opened(&self) -> Connection {
         self.state().open += 1;
@@ -40,13 +40,14 @@ impl Connections {
         self.state().open
     }
 
-    /// Why a service refused the limits it was told last, in its own words.
+    /// The error message of a service that NACKed its latest configuration.
     #[must_use]
     pub fn refused(&self) -> Option<String> {
         self.state().refused.clone()
     }
 
-    /// For how long it says nothing yet that there is none: the agent has just started, or the service is on its way back.
+    /// The remaining grace period in which having no connection is inconclusive: the agent has just started, or the
+    /// service is reconnecting.
     #[must_use]
     pub fn awaited(&self) -> Option<Duration> {
         BACK.checked_sub(self.state().last.elapsed()).filter(|more| !more.is_zero())
@@ -62,7 +63,7 @@ impl Connections {
 pub struct Connection(Connections);
 
 impl Connection {
-    /// Notes what it said of its limits: nothing, or why it refuses them.
+    /// Records an ACK (`None`), or a NACK with its message.
     pub fn said(&self, refusal: Option<&str>) {
         self.0.state().refused = refusal.map(str::to_owned);
     }

@@ -1,5 +1,5 @@
-//! The service that counts requests for all proxies (envoyproxy/ratelimit): what it is told to count, and, where Envoys run on this host,
-//! its process. Its objects in a cluster are [`crate::infra::kube`]'s.
+//! The global rate limit service (envoyproxy/ratelimit): its configuration and, when Envoys run on this host, its
+//! process. Its Kubernetes objects are made in [`crate::infra::kube`].
 
 pub mod configuration;
 pub mod connections;
@@ -13,13 +13,13 @@ use std::path::PathBuf;
 
 use gateway_shared::api::envoy_gateway::rate_limit::EnvoyGatewayRateLimit;
 
-/// What is asked for of the rate limit service.
+/// The settings of the rate limit service.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RateLimitSettings {
-    /// What the configuration file says of it.
+    /// Its section of the configuration file.
     pub service: EnvoyGatewayRateLimit,
     /// Where its configuration is served.
     pub address: SocketAddr,
-    /// Its program, if it was named; it matters only where it runs on this host.
+    /// The path of its binary, if given. Only used when it runs on this host.
     pub program: Option<PathBuf>,
 }

@@ -1,4 +1,4 @@
-//! The rate limit service as a process of this host, beside the Envoys that ask it.
+//! Runs the rate limit service as a process on this host, next to the Envoys that call it.
 
 use std::ffi::OsStr;
 use std::net::SocketAddr;
@@ -18,7 +18,7 @@ use crate::program::backoff::Backoff;
 use crate::program::waiting::changed;
 use crate::translation::{Latest, Translated};
 
-/// How it is called on PATH.
+/// The binary's name on PATH.
 const NAME: &str = "ratelimit";
 
 /// The program: the one that was named, or the first `ratelimit` on `search_path`.
@@ -43,9 +43,9 @@ pub fn find(named: Option<&Path>, search_path: Option<&OsStr>) -> anyhow::Result
 pub struct Program {
     /// The program.
     pub path: PathBuf,
-    /// Our own program, which ties its life to ours.
+    /// The agent's own binary, which launches the service so that it exits with the agent.
     pub ours: PathBuf,
-    /// What the configuration says of it.
+    /// Its section of the configuration file.
     pub service: EnvoyGatewayRateLimit,
     /// Where its limits are served.
     pub control_plane: SocketAddr,
@@ -58,7 +58,7 @@ pub struct Program {
 }
 
 impl Program {
-    /// Keeps it running until the future is dropped, with what the Secrets of `latest` say.
+    /// Keeps the service running until the future is dropped, configured from the Secrets in `latest`.
     pub async fn keep(self, mut latest: Latest) {
         let mut backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
         loop {
@@ -85,7 +85,7 @@ impl Program {
         }
     }
 
-    /// What Secrets say, once they are there and say something other than `known`.
+    /// Waits until the Secrets exist and their values differ from `known`, and returns those values.
     async fn secrets(&self, latest: &mut Latest, known: Option<&FromSecrets>) -> FromSecrets {
         let mut missed = None;
         loop {
@@ -93,7 +93,7 @@ impl Program {
             let read = |it: Arc<Translated>| FromSecrets::read(&self.service, &it.outcome.resources, &self.namespace);
             match translated.map(read) {
                 Some(Ok(found)) if known != Some(&found) => return found,
-                // One that runs goes on with what it has.
+                // A running service keeps its current values.
                 Some(Err(why)) if known.is_none() && missed.as_ref() != Some(&why) => {
                     warn!("the rate limit service can't be started yet: {why}");
                     missed = Some(why);
@@ -114,7 +114,7 @@ impl Program {
             .envs(environment::everywhere(&self.service, &self.control_plane.to_string()))
             .envs(secrets.variables(&self.files)?)
             .envs([("GRPC_HOST", here), ("HOST", here), ("DEBUG_HOST", here)])
-            // Nobody asks for its health and its variables here.
+            // Nothing uses its health and debug ports here, so any free ports will do.
             .envs([("GRPC_PORT", PORT.to_string()), ("PORT", "0".to_owned()), ("DEBUG_PORT", "0".to_owned())])
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)

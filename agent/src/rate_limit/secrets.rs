@@ -1,4 +1,5 @@
-//! What the service gets out of Secrets where it runs on this host: the address of its Redis, and the certificate it shows there.
+//! The values that the service needs from Secrets when it runs on this host: the Redis address and the client
+//! certificate for Redis.
 
 use std::path::Path;
 
@@ -10,12 +11,12 @@ use gateway_shared::resources::Resources;
 
 use crate::program::private_files::replace;
 
-/// The entries of a Secret with a certificate, and the variables that name their files. The last one may be missing: then Redis is
-/// known by the authorities this host trusts.
+/// The keys of a certificate Secret, and the environment variables that name their files. `ca.crt` is optional: without
+/// it, Redis is verified with the system's CAs.
 const FILES: [(&str, &str); 3] =
     [("tls.crt", "REDIS_TLS_CLIENT_CERT"), ("tls.key", "REDIS_TLS_CLIENT_KEY"), ("ca.crt", "REDIS_TLS_CACERT")];
 
-/// What those Secrets say that the configuration file names.
+/// The values from the Secrets that the configuration file names.
 #[derive(Clone, Default, PartialEq)]
 pub(super) struct FromSecrets {
     url: Option<String>,
@@ -23,10 +24,10 @@ pub(super) struct FromSecrets {
 }
 
 impl FromSecrets {
-    /// Reads them, from `namespace`.
+    /// Reads the values from the Secrets in `namespace`.
     ///
     /// # Errors
-    /// What is missing, in words.
+    /// Which Secret or key is missing.
     pub(super) fn read(
         service: &EnvoyGatewayRateLimit,
         resources: &Resources,
@@ -61,7 +62,7 @@ impl FromSecrets {
         Ok(found)
     }
 
-    /// The variables that say it, with files in `folder`.
+    /// The environment variables for these values. Writes the certificate files to `folder`.
     ///
     /// # Errors
     /// When a file can't be written.

@@ -27,10 +27,10 @@ use crate::program::waiting::changed;
 use crate::tls::incoming::{incoming, open};
 use crate::tls::material::{MaterialError, Peers, keep_fresh};
 
-/// What people call it when it ends before its time.
+/// The server's name in error messages.
 const SERVER: &str = "the server of the rate limit service";
 
-/// Serves until `stop`: over TLS to whoever has a certificate of our authority, where there are `certificates`.
+/// Serves until `stop`. With `certificates`, it uses TLS and requires a client certificate from our CA.
 ///
 /// # Errors
 /// When the certificates can't be used as they are now.
@@ -104,7 +104,7 @@ impl AggregatedDiscoveryService for Service {
     }
 }
 
-/// One stream: whoever asked is told each configuration, and says what came of it.
+/// Handles one stream: sends each new configuration once the client has subscribed, and records its ACKs and NACKs.
 async fn converse(
     mut requests: Streaming<DiscoveryRequest>,
     service: Service,

@@ -1,4 +1,4 @@
-//! Who begins when a rate limit service is configured.
+//! Starts the tasks for a configured rate limit service.
 
 use std::path::Path;
 
@@ -13,7 +13,8 @@ use crate::program::settings::Settings;
 use crate::program::tasks::Tasks;
 use crate::translation::Latest;
 
-/// Tells the service what to count, and runs it where Envoys run on this host. `ours` is our own program. Returns who is connected.
+/// Serves the service's configuration, and runs the service if Envoys run on this host. `ours` is the agent's own
+/// binary. Returns the tracker of connected services.
 ///
 /// # Errors
 /// When the certificates can't be used, or there is no program to run.

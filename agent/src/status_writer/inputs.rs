@@ -1,4 +1,4 @@
-//! What statuses are read off, as one value that doesn't change while it is worked with.
+//! The inputs from which statuses are computed, as one immutable value.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use gateway_shared::status::live::LiveFleets;
 
 use crate::translation::Translated;
 
-/// One translation, and what is known of running fleets.
+/// One translation, and the live status of fleets.
 #[derive(Clone)]
 pub(super) struct Inputs {
     pub(super) config: Arc<Config>,
@@ -22,7 +22,7 @@ pub(super) struct Inputs {
 }
 
 impl Inputs {
-    /// What is to be said of `translated`.
+    /// The inputs for the statuses of `translated`.
     pub(super) fn new(config: Arc<Config>, translated: Arc<Translated>, live: Option<Arc<LiveFleets>>) -> Self {
         let snapshots = translated.outcome.snapshots.iter();
         let held = snapshots.filter_map(|(key, snapshot)| Some((Arc::clone(key), snapshot.why_older()?)));
@@ -30,7 +30,7 @@ impl Inputs {
         Self { held: held.collect(), served, config, translated: Arc::clone(&translated), live }
     }
 
-    /// What is to be said.
+    /// The desired statuses.
     pub(super) fn statuses(&self) -> Statuses<'_> {
         let outcome = &self.translated.outcome;
         Statuses {
@@ -43,7 +43,7 @@ impl Inputs {
         }
     }
 
-    /// Whether they were made from these very values.
+    /// Whether these inputs were made from the same values, compared by pointer.
     pub(super) fn are(
         &self,
         config: &Arc<Config>,
@@ -57,13 +57,13 @@ impl Inputs {
         same_live && Arc::ptr_eq(&self.translated, translated) && Arc::ptr_eq(&self.config, config)
     }
 
-    /// Whether enough is known to speak of an object. Of a Gateway it isn't, as long as nothing is known of running
-    /// fleets: an agent that starts must not take back what another one said.
+    /// Whether an object's status can be computed yet. Gateways and GatewayClasses wait for the live status of fleets,
+    /// so that a starting agent doesn't revert what another one wrote.
     pub(super) fn can_speak_of(&self, subject: &Subject) -> bool {
         self.live.is_some() || !matches!(subject.kind, SubjectKind::Gateway | SubjectKind::GatewayClass)
     }
 
-    /// The objects to look at, where `before` was looked at before.
+    /// The objects whose status may have changed since `before`; all objects without it.
     pub(super) fn to_look_at(&self, before: Option<&Self>) -> Vec<Subject> {
         let mut subjects: Vec<Subject> = match before {
             None => self.statuses().subjects(),

@@ -1,4 +1,4 @@
-//! What is counted about statuses, under Envoy Gateway's names.
+//! Status update metrics, under Envoy Gateway's names.
 
 use std::time::Duration;
 
@@ -21,20 +21,20 @@ struct OfKind {
     kind: &'static str,
 }
 
-/// What became of one look at an object.
+/// The result of one status update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Counted {
     /// It was written.
     Written,
-    /// It was as it should be.
+    /// It was already up to date.
     NoAction,
-    /// It was another by the time it was written; it is tried again.
+    /// The write conflicted; it is retried.
     Conflict,
     /// It could not be written.
     Error,
 }
 
-/// All of it. Clones count together.
+/// The status update metrics. Clones share the same metrics.
 #[derive(Clone, Debug)]
 pub(super) struct StatusMetrics {
     updates: Family<Update, Counter>,
@@ -56,7 +56,7 @@ impl StatusMetrics {
         this
     }
 
-    /// One object of `kind` was looked at.
+    /// Counts one status update of an object of `kind`.
     pub(super) fn count(&self, kind: &'static str, counted: Counted) {
         let (status, reason) = match counted {
             Counted::Written => ("success", ""),
@@ -67,7 +67,7 @@ impl StatusMetrics {
         self.updates.get_or_create(&Update { kind, status, reason }).inc();
     }
 
-    /// Looking at one object of `kind` took so long.
+    /// Records the duration of one status update of an object of `kind`.
     pub(super) fn took(&self, kind: &'static str, took: Duration) {
         self.seconds.get_or_create(&OfKind { kind }).observe(took.as_secs_f64());
     }

@@ -1,7 +1,8 @@
-//! Writes statuses to the cluster: the leader only, what differs only, and never over anybody else's words.
+//! Writes statuses to the cluster: only on the leader, only when they differ, and never over other controllers'
+//! entries.
 //!
-//! What is queued are objects, not statuses: what an object should say is read off the latest translation when its turn
-//! comes, so the latest wins and nothing is written twice.
+//! The queue holds objects, not statuses. An object's status is computed from the latest translation when it is
+//! dequeued, so the latest wins and nothing is written twice.
 
 mod inputs;
 mod metrics;
@@ -40,17 +41,17 @@ const AT_ONCE: usize = 16;
 pub struct StatusWriter {
     /// The API server.
     pub client: Client,
-    /// Whether we lead.
+    /// Whether this replica is the leader.
     pub leads: Receiver<bool>,
-    /// What decisions were made with.
+    /// The configuration that translation uses.
     pub config: Arc<Config>,
     /// The latest translation.
     pub latest: Latest,
-    /// What is known of running fleets.
+    /// The live status of fleets.
     pub live: Receiver<Option<Arc<LiveFleets>>>,
     /// The statuses objects have in the cluster, as our watches know them.
     pub seen: Seen,
-    /// What is counted.
+    /// The agent's metrics.
     pub metrics: Metrics,
 }
 
@@ -73,7 +74,7 @@ impl StatusWriter {
         stop.run_until_cancelled(writing).await;
     }
 
-    /// Writes until we no longer lead. What is on its way then is broken off.
+    /// Writes until leadership is lost, then aborts the writes in flight.
     async fn lead(&mut self, settler: &Settler) {
         let mut queue = Queue::default();
         let mut work: JoinSet<End> = JoinSet::new();
@@ -96,13 +97,14 @@ impl StatusWriter {
                 let task = work.spawn(async move { settler.settle(&object, &inputs).await });
                 at_work.insert(task.id(), subject);
             }
-            // As long as nobody is free, what is due waits for somebody who is.
+            // While all workers are busy, wait for one to finish instead of for a timer.
             let wake_at = queue.wake_at().filter(|_| work.len() < AT_ONCE);
             tokio::select! {
                 () = changed(&mut self.leads) => {}
                 () = changed(&mut self.latest) => {}
                 () = changed(&mut self.live) => {}
-                // Whoever changed a status: what isn't as it should be is put right, and what is costs a comparison.
+                // Recheck every changed status, whoever changed it: a wrong one is repaired, a correct one costs only a
+                // comparison.
                 objects = edited.next() => objects
                     .into_iter()
                     .filter_map(|(kind, key)| Some(Subject::new(SubjectKind::named(kind)?, key)))
@@ -123,7 +125,7 @@ impl StatusWriter {
         }
     }
 
-    /// What statuses are read off now, if it is something else than `before`; nothing is before the first translation.
+    /// The current inputs, if they differ from `before`; `None` until the first translation.
     fn inputs(&mut self, before: Option<&Inputs>) -> Option<Inputs> {
         let translated = self.latest.borrow_and_update().clone()?;
         let live = self.live.borrow_and_update().clone();

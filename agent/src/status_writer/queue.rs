@@ -1,5 +1,5 @@
-//! Whose status is to be looked at next, without IO or clock: each object once, again when it was asked for meanwhile,
-//! later when it failed or was only just written, and nothing at all while the API server is in trouble.
+//! The work queue for status updates, without IO or clock. An object is queued once, requeued if it was pushed while in
+//! progress, and delayed after a failure or a recent write. The whole queue pauses while the API server is unavailable.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::{Duration, Instant};
@@ -8,44 +8,44 @@ use gateway_shared::gatewayapi::status::subjects::Subject;
 
 use crate::program::backoff::Backoff;
 
-/// How long an object that failed waits at first.
+/// The initial backoff of an object that failed.
 const FIRST_WAIT: Duration = Duration::from_millis(500);
-/// How long it waits at most.
+/// The maximum backoff of an object that failed.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
-/// How long everyone waits at first when the API server is in trouble.
+/// The initial pause of the whole queue when the API server is overloaded or unreachable.
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
-/// How long everyone waits at most: a server that comes back is caught up with soon.
+/// The maximum pause, short so that the queue catches up soon after the API server recovers.
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 
-/// How long an object that was written rests at first: a Gateway whose routes come one by one isn't written for each.
+/// The initial cooldown after a write, so that a Gateway whose routes arrive one by one isn't written for each.
 const FIRST_REST: Duration = Duration::from_millis(100);
-/// How long it rests at most when it changes all the time.
+/// The maximum cooldown of an object that keeps changing.
 const LONGEST_REST: Duration = Duration::from_secs(1);
-/// How many rests are kept before those that are over are forgotten.
+/// The number of cooldown entries at which expired ones are pruned.
 const KEPT_RESTS: usize = 256;
 
-/// What came of an attempt.
+/// The result of an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum End {
-    /// The object is as it should be, and was before.
+    /// The status was already up to date.
     Settled,
-    /// The object is as it should be now.
+    /// The status was written.
     Written,
     /// This object failed; others may go on.
     Failed,
-    /// The API server is overloaded or away: nobody need try now.
+    /// The API server is overloaded or unreachable: the whole queue pauses.
     ServerTrouble,
 }
 
-/// The objects that are to be looked at.
+/// The objects whose status has to be checked.
 #[derive(Debug)]
 pub(super) struct Queue {
     ready: VecDeque<Subject>,
     /// What is in `ready`.
     queued: HashSet<Subject>,
-    /// What is being worked on, and whether it was asked for meanwhile.
+    /// The objects in progress, and whether each was pushed again meanwhile.
     running: HashMap<Subject, Asked>,
-    /// What failed or rests and was asked for, with the time of the next attempt.
+    /// Queued objects in backoff or cooldown, with the time of their next attempt.
     waiting: HashMap<Subject, Instant>,
     rests: HashMap<Subject, Rest>,
     backoffs: HashMap<Subject, Backoff>,
@@ -53,18 +53,18 @@ pub(super) struct Queue {
     pause: Backoff,
 }
 
-/// Whether an object was asked for while it was worked on.
+/// Whether an object was pushed again while in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Asked {
     /// It wasn't.
     Not,
     /// It was.
     Again,
-    /// It was, since something else is to be said of it.
+    /// It was, because its desired status changed.
     Anew,
 }
 
-/// An object that was written is left alone for a while.
+/// The cooldown of an object after a write.
 #[derive(Clone, Copy, Debug)]
 struct Rest {
     until: Instant,
@@ -87,7 +87,7 @@ impl Default for Queue {
 }
 
 impl Queue {
-    /// Asks for an object. One that waits goes on waiting.
+    /// Queues an object. One in backoff or cooldown keeps waiting.
     pub(super) fn push(&mut self, subject: Subject) {
         if let Some(asked) = self.running.get_mut(&subject) {
             *asked = Asked::Again.max(*asked);
@@ -96,8 +96,7 @@ impl Queue {
         }
     }
 
-    /// Asks for an object of which something else is to be said than before. Why it failed before says nothing any more:
-    /// it doesn't wait for that.
+    /// Queues an object whose desired status changed. Its backoff is cleared, since earlier failures no longer apply.
     pub(super) fn push_anew(&mut self, subject: Subject) {
         if let Some(asked) = self.running.get_mut(&subject) {
             *asked = Asked::Anew;
@@ -133,7 +132,7 @@ impl Queue {
         }
     }
 
-    /// Notes at `now` what came of an object that was taken.
+    /// Records at `now` the result for a dequeued object.
     pub(super) fn done(&mut self, subject: Subject, end: End, now: Instant) {
         let asked = self.running.remove(&subject).unwrap_or(Asked::Not);
         match end {
@@ -154,7 +153,7 @@ impl Queue {
                 self.waiting.insert(subject, now + wait);
             }
             End::ServerTrouble => {
-                // Several that were on their way fail together: that is one trouble.
+                // Requests in flight fail together; that counts as one failure.
                 if self.paused_until.is_none_or(|until| until <= now) {
                     self.paused_until = Some(now + self.pause.next_delay());
                 }
@@ -163,7 +162,7 @@ impl Queue {
         }
     }
 
-    /// Leaves an object alone for a while; for longer where the last rest is only just over.
+    /// Starts an object's cooldown, a longer one if the previous one has only just ended.
     fn rest(&mut self, subject: Subject, now: Instant) {
         let fresh = |rest: &Rest| now < rest.until + rest.length;
         let length = match self.rests.get(&subject).filter(|rest| fresh(rest)) {
@@ -176,7 +175,7 @@ impl Queue {
         self.rests.insert(subject, Rest { until: now + length, length });
     }
 
-    /// When there may be something to do although nothing happens until then.
+    /// When the next backoff, cooldown or pause ends.
     pub(super) fn wake_at(&self) -> Option<Instant> {
         let waiting = self.waiting.values().min().copied();
         match self.paused_until {

@@ -1,4 +1,4 @@
-//! One object: what it should say and what it says are compared, and written where they differ.
+//! Compares one object's desired and current status, and writes it if they differ.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -19,18 +19,18 @@ use crate::provider::kube::Seen;
 /// How often a conflicting write is tried again at once.
 const ATTEMPTS: usize = 5;
 
-/// Everything one needs to settle an object.
+/// The dependencies for updating an object's status.
 #[derive(Clone)]
 pub(super) struct Settler {
     pub(super) store: Store,
     pub(super) seen: Seen,
     pub(super) metrics: StatusMetrics,
-    /// The versions our writes gave objects, until our watches bring them.
+    /// The `resourceVersion` of each of our writes, kept until the watch delivers it.
     pub(super) echoes: Arc<Mutex<HashMap<Subject, String>>>,
 }
 
 impl Settler {
-    /// Whether the change our watches brought of an object is what we wrote ourselves.
+    /// Whether the change that the watch delivered for an object is our own write.
     pub(super) fn is_echo(&self, subject: &Subject) -> bool {
         let Some(written) = self.echoes().remove(subject) else { return false };
         let seen = self.seen.get(subject.kind.names().kind, &subject.key);
@@ -41,7 +41,7 @@ impl Settler {
         self.echoes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes one object as `inputs` want it.
+    /// Updates one object's status and finalizer to match `inputs`.
     pub(super) async fn settle(&self, subject: &Subject, inputs: &Arc<Inputs>) -> End {
         let kind = subject.kind.names().kind;
         let started = std::time::Instant::now();
@@ -100,7 +100,7 @@ impl Settler {
         Err(Refusal::Conflict)
     }
 
-    /// Holds a GatewayClass up while Gateways use it, and lets it go when none does.
+    /// Adds the finalizer to a GatewayClass while Gateways use it, and removes it when none does.
     async fn finalizer(&self, subject: &Subject, inputs: &Arc<Inputs>) -> Result<(), Refusal> {
         if subject.kind != SubjectKind::GatewayClass {
             return Ok(());
@@ -132,7 +132,7 @@ impl Settler {
     }
 }
 
-/// Says what went wrong, and what that means for the rest.
+/// Logs a failure and maps it to a result for the queue.
 fn end_of(subject: &Subject, refusal: Refusal) -> End {
     match refusal {
         Refusal::Gone => End::Settled,
@@ -151,7 +151,7 @@ fn end_of(subject: &Subject, refusal: Refusal) -> End {
     }
 }
 
-/// The time as conditions have it.
+/// The current time, formatted for conditions.
 fn now() -> String {
     let seconds = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     i64::try_from(seconds).ok().and_then(Timestamp::from_unix_seconds).map(|now| now.to_string()).unwrap_or_default()

@@ -1,4 +1,4 @@
-//! Statuses in the API server: one is read, written if it is still the one that was read, and a write tells what happened.
+//! Reads statuses from the API server, and writes them with a `resourceVersion` precondition.
 
 use gateway_shared::api::kinds::KindNames;
 use gateway_shared::api::written::of_extension_key;
@@ -11,10 +11,10 @@ use serde_json::{Value, json};
 
 use crate::provider::kube::Seen;
 
-/// Who writes, as the API server notes it.
+/// The field manager of our writes.
 const FIELD_MANAGER: &str = "envoy-gateway";
 
-/// An object as far as a writer of statuses reads it.
+/// The fields of an object that the status writer reads.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub(super) struct Stored {
     pub(super) metadata: StoredMetadata,
@@ -31,16 +31,16 @@ pub(super) struct StoredMetadata {
     pub(super) finalizers: Vec<String>,
 }
 
-/// Why a write or a read came to nothing.
+/// Why a read or a write failed.
 #[derive(Debug)]
 pub(super) enum Refusal {
     /// There is no such object.
     Gone,
-    /// The object is another by now.
+    /// The object has changed since it was read.
     Conflict,
-    /// The API server is overloaded or away.
+    /// The API server is overloaded or unreachable.
     ServerTrouble(String),
-    /// The API server won't have it.
+    /// The API server rejected the request.
     Refused(String),
 }
 
@@ -52,7 +52,7 @@ pub(super) struct Store {
 }
 
 impl Store {
-    /// The object now.
+    /// Gets the current object.
     pub(super) async fn read(&self, subject: &Subject) -> Result<Stored, Refusal> {
         let request = Request::new(self.path(subject)).get(self.place(subject).name, &kube::api::GetParams::default());
         self.ask(request).await
@@ -79,7 +79,7 @@ impl Store {
         self.ask::<Written>(request).await.map(|written| written.metadata.resource_version)
     }
 
-    /// Gives the object other finalizers in the place of those it had at `resource_version`.
+    /// Replaces the object's finalizers, if it is still at `resource_version`.
     pub(super) async fn write_finalizers(
         &self,
         subject: &Subject,
@@ -130,13 +130,13 @@ struct Place<'s> {
     name: &'s str,
 }
 
-/// What is read of the answer to a write.
+/// The fields we read from the response to a write.
 #[derive(Deserialize)]
 struct Written {
     metadata: StoredMetadata,
 }
 
-/// What an error means for us.
+/// Classifies a client error.
 fn refusal(error: kube::Error) -> Refusal {
     match error {
         kube::Error::Api(status) => match status.code {
@@ -154,7 +154,7 @@ fn refusal(error: kube::Error) -> Refusal {
     }
 }
 
-/// Whether it is an object that isn't there, and not its kind, a version of it or a status.
+/// Whether a 404 is about the object itself, rather than its kind, API version or status subresource.
 fn names_one(status: &Status) -> bool {
     status.details.as_ref().is_some_and(|details| !details.name.is_empty())
 }

@@ -1,4 +1,4 @@
-//! Our side of a connection that we open: whom we trust at the other end, and what we show.
+//! Client TLS configuration: trusted CAs and client certificates.
 
 use std::sync::Arc;
 
@@ -12,28 +12,28 @@ use tokio_rustls::rustls::{
 
 use super::material::certificates;
 
-/// Whose certificates are good.
+/// Which server certificates are accepted.
 #[derive(Clone, Debug)]
 pub enum Trust {
-    /// Those of these authorities, for the name that is asked for.
+    /// Certificates from these CAs that match the server name.
     Authorities(RootCertStore),
-    /// Anybody's: what they show is told, not judged.
+    /// Any certificate. It is only reported, not verified.
     Anybody,
 }
 
-/// What we show of ourselves, as PEM.
+/// A client certificate and its key, in PEM.
 #[derive(Clone, Copy, Debug)]
 pub struct Identity<'p> {
-    /// Our certificate, and those between it and its authority.
+    /// The certificate, followed by its intermediates.
     pub certificate: &'p [u8],
     /// Its key.
     pub key: &'p [u8],
 }
 
-/// A client that speaks `protocols`, the best first; any where none is named.
+/// A client configuration with the ALPN `protocols` in order of preference; no ALPN if there are none.
 ///
 /// # Errors
-/// What is wrong with the identity, in words.
+/// Why the identity can't be used.
 pub fn client(trust: Trust, identity: Option<Identity<'_>>, protocols: &[&[u8]]) -> Result<ClientConfig, String> {
     let in_words = |error: Error| error.to_string();
     let provider = Arc::new(ring::default_provider());
@@ -68,8 +68,7 @@ pub fn authorities(pem: &[u8]) -> Result<RootCertStore, String> {
     Ok(trusted)
 }
 
-/// Why there is no connection, or none any more: the innermost cause, since what others wrapped round it says nothing to whoever
-/// has to mend it.
+/// The root cause of a connection error, since the wrapping errors don't help to fix it.
 pub fn cause(error: &(dyn std::error::Error + 'static)) -> String {
     let mut innermost = error;
     while let Some(source) = innermost.source() {
@@ -82,7 +81,7 @@ pub fn cause(error: &(dyn std::error::Error + 'static)) -> String {
     said
 }
 
-/// Takes any certificate whose key the other side has.
+/// Accepts any certificate, as long as the server proves that it has the key.
 #[derive(Debug)]
 struct Unjudged(Arc<CryptoProvider>);
 

@@ -1,4 +1,4 @@
-//! A connection whose handshake is done, and who is at its other end.
+//! An established TLS connection and its peer.
 
 use std::io;
 use std::net::SocketAddr;
@@ -17,12 +17,12 @@ pub struct Connection<S> {
     peer: Peer,
 }
 
-/// Who is at the other end.
+/// The client of a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peer {
-    /// Where it calls from.
+    /// Its remote address.
     pub address: SocketAddr,
-    /// The certificate it proved to own, checked against the authorities of the handshake.
+    /// Its client certificate, verified against the trusted CAs during the handshake.
     pub certificate: Option<CertificateDer<'static>>,
 }
 

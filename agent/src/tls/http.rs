@@ -1,4 +1,4 @@
-//! HTTP over TLS, for servers that aren't gRPC's.
+//! HTTP over TLS, for servers other than gRPC.
 
 use std::io;
 use std::net::SocketAddr;
@@ -13,14 +13,14 @@ use super::connection::Connection;
 use super::incoming::{incoming, open};
 use super::material::Current;
 
-/// Connections whose handshake is done, as a listener.
+/// A listener that yields established TLS connections.
 pub struct Encrypted {
     address: SocketAddr,
     connections: ReceiverStream<io::Result<Connection<TcpStream>>>,
 }
 
 impl Encrypted {
-    /// Those that come in at `listener`, until `stop`.
+    /// Accepts TLS connections on `listener` until `stop`.
     ///
     /// # Errors
     /// When it has no address.

@@ -1,5 +1,5 @@
-//! The accept loop: each connection is opened on its own, within a time limit, and gives way to newer ones when too many
-//! are being opened, so that no peer holds up another.
+//! The accept loop. Each handshake runs in its own task with a timeout, and the oldest is dropped when too many are
+//! pending, so that no peer can block another.
 
 use std::collections::VecDeque;
 use std::io;
@@ -22,15 +22,15 @@ use super::material::Current;
 /// How long opening a connection may take, its handshake included.
 const OPENING_LIMIT: Duration = Duration::from_secs(10);
 
-/// How many connections may be opened at once. One more drops the oldest: honest peers take milliseconds, and whoever
-/// says nothing waits in vain.
+/// The maximum number of pending handshakes. One more drops the oldest: legitimate peers take milliseconds, so this
+/// hits peers that send nothing.
 pub(super) const OPENINGS: usize = 256;
 
-/// How long to wait when no connection can be accepted at all, such as when files run out.
+/// The pause after `accept` fails, such as when file descriptors run out.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Connections that `open` made of those that come in, as a gRPC server takes them. `failed` is told of each of which it
-/// made none.
+/// Accepts connections, runs `open` on each, and yields the results as a stream for a gRPC server. Calls `failed` for
+/// each that couldn't be opened.
 pub fn incoming<C, F>(
     listener: TcpListener,
     open: impl Fn(TcpStream, SocketAddr) -> F + Clone + Send + 'static,
@@ -58,7 +58,7 @@ where
                     continue;
                 }
             };
-            // Small messages go out at once; where that can't be set they go out a little later.
+            // If `TCP_NODELAY` can't be set, small messages are only slightly delayed.
             let _ = stream.set_nodelay(true);
             under_way.retain(|opening| !opening.is_finished());
             if under_way.len() >= OPENINGS
@@ -86,7 +86,7 @@ where
     ReceiverStream::new(connections)
 }
 
-/// Opens connections by a handshake alone.
+/// Opens connections with just a TLS handshake.
 pub fn open(current: Current) -> impl Fn(TcpStream, SocketAddr) -> HandshakeOf<TcpStream> + Clone + Send + 'static {
     move |stream, address| {
         let current = current.clone();
@@ -97,10 +97,10 @@ pub fn open(current: Current) -> impl Fn(TcpStream, SocketAddr) -> HandshakeOf<T
 /// A handshake under way.
 pub type HandshakeOf<S> = Pin<Box<dyn Future<Output = Result<Connection<S>, String>> + Send>>;
 
-/// Shakes hands with who calls on `stream`.
+/// Performs the server side of a TLS handshake on `stream`.
 ///
 /// # Errors
-/// Why it came to nothing, in words.
+/// Why the handshake failed.
 pub async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
     stream: S,
     address: SocketAddr,

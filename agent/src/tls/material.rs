@@ -1,4 +1,4 @@
-//! What the agent proves itself with, and whose proof it takes: files, made into a TLS configuration, kept fresh.
+//! Builds the server TLS configuration from certificate, key and CA files, and reloads it when they change.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -17,16 +17,17 @@ use tokio_util::sync::CancellationToken;
 /// How often the files are looked at. The kubelet swaps all of them at once, minutes after the Secret changed.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 
-/// What is spoken: gRPC, and with an API server that calls a webhook HTTP/1.1, since it offers nothing else.
+/// The ALPN protocols: HTTP/2 for gRPC, and HTTP/1.1 because the API server offers nothing else when it calls a
+/// webhook.
 const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
 
-/// What a TLS handshake is made with; every handshake takes what is here then.
+/// The current server configuration. Each handshake uses the latest.
 pub type Current = watch::Receiver<Arc<ServerConfig>>;
 
 /// The files of one directory, as a Secret of type `kubernetes.io/tls` is mounted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Material {
-    /// `tls.crt`: our certificate and those between it and its authority.
+    /// `tls.crt`: our certificate, followed by its intermediates.
     pub certificate: Vec<u8>,
     /// `tls.key`: its key.
     pub key: Vec<u8>,
@@ -34,14 +35,14 @@ pub struct Material {
     pub authorities: Vec<u8>,
 }
 
-/// Whose certificates are asked for in a handshake.
+/// The client certificate policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Peers {
-    /// Nobody's: who calls is proven in another way, or not at all.
+    /// No client certificate is requested. Callers authenticate in another way, or not at all.
     Anyone,
-    /// Everybody's, signed by an authority in `ca.crt` beside our own certificate.
+    /// A client certificate is required, signed by a CA in our `ca.crt`.
     OfOurAuthority,
-    /// Those of whoever has one from these authorities; others come without.
+    /// A client certificate is optional. If there is one, it must be signed by one of these CAs.
     MayBeKnownTo(Arc<Vec<CertificateDer<'static>>>),
 }
 
@@ -81,10 +82,10 @@ impl Material {
         Ok(Self { certificate: file("tls.crt")?, key: file("tls.key")?, authorities: file("ca.crt")? })
     }
 
-    /// The configuration of a server that shows this material to `peers`: TLS 1.3, HTTP/2 first.
+    /// The server configuration with this certificate and the client policy `peers`: TLS 1.3, HTTP/2 preferred.
     ///
     /// # Errors
-    /// When a file holds something else than it should, or certificate and key don't belong together.
+    /// When a file's content is invalid, or the key doesn't match the certificate.
     pub fn server(&self, directory: &Path, peers: &Peers) -> Result<ServerConfig, MaterialError> {
         let Self { certificate, key, authorities } = self;
         let unusable = |file, why: String| MaterialError::Unusable { directory: directory.to_path_buf(), file, why };
@@ -131,15 +132,16 @@ pub fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> 
     }
 }
 
-/// The authorities as rustls takes them. One it can't read trusts nobody, which is said where it is made.
+/// The CAs as a rustls root store. CAs that can't be parsed are skipped, so they trust no one; errors are reported
+/// where the verifier is built.
 fn roots(authorities: &[CertificateDer<'static>]) -> RootCertStore {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(authorities.iter().cloned());
     roots
 }
 
-/// Reads the files of `directory` now; the future reads them again whenever they or `peers` change, until `stop`. Files
-/// that can't be used leave what was used before in place.
+/// Loads the files of `directory` now. The returned future reloads them whenever they or `peers` change, until `stop`.
+/// If new files are unusable, the previous configuration stays.
 ///
 /// # Errors
 /// When they can't be used now.

@@ -1,5 +1,5 @@
-//! TLS for those who connect to the agent: certificates from files that are read again when they change, and an accept
-//! loop that no peer can stop. And for the agent where it connects to others.
+//! TLS for the agent's servers, with certificates that are reloaded when their files change and an accept loop that no
+//! peer can block, and for the agent's clients.
 
 pub mod client;
 pub mod connection;

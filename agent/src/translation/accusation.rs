@@ -1,5 +1,5 @@
-//! Who is to blame when a proxy refuses what it is sent: the object whose words Envoy repeats, or one of those that changed since
-//! proxies took this resource last. Where that are several, they are tried in halves.
+//! Finds the object that caused a NACK: the one Envoy's error quotes, or else one of those that changed since proxies
+//! last ACKed the resource. Several candidates are narrowed down by bisection.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -23,23 +23,23 @@ use super::quarantine::{Accused, Verdict, can_be_marked, spec_of};
 use super::{Latest, Translated};
 use crate::xds::ledger::{Ledger, RejectedResource};
 
-/// So many translations are remembered: what a proxy refuses is seldom older than the last ones.
+/// How many translations are kept in the history: a NACKed resource is rarely older than the last few.
 const REMEMBERED: usize = 16;
-/// How often proxies are looked at while some objects wait for others to be taken.
+/// How often the ledger is polled for ACKs during a bisection.
 const GLANCE: Duration = Duration::from_millis(20);
-/// How long objects wait for proxies that say neither yes nor no.
+/// How long a bisection step waits for proxies that neither ACK nor NACK.
 const LONGEST_TRIAL: Duration = Duration::from_secs(10);
 
-/// A translation, as far as it takes to see what was new in it.
+/// The parts of a past translation that are needed to diff it against others.
 #[derive(Debug)]
 struct Before {
     resources: Resources,
     tables: BTreeMap<Arc<str>, Arc<Table>>,
-    /// What proxies refused of it.
+    /// Its resources that proxies rejected.
     refused: BTreeSet<Refused>,
 }
 
-/// A resource that a fleet refuses.
+/// A resource that a fleet rejected.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Refused {
     ir_key: Arc<str>,
@@ -50,28 +50,28 @@ struct Refused {
 }
 
 impl Refused {
-    /// Whether this very version was what the fleet got from a translation.
+    /// Whether `translation` gave the fleet exactly this version of the resource.
     fn is_in(&self, translation: &Before) -> bool {
         let resource = translation.tables.get(&self.ir_key).and_then(|table| table.of(self.kind).get(&self.name));
         resource.is_some_and(|resource| resource.version_info() == self.version)
     }
 }
 
-/// Objects that wait until others are taken.
+/// The state of a bisection, in which some objects are withheld until the others are ACKed.
 #[derive(Debug, Default)]
 struct Trial {
-    /// How many groups of them.
+    /// How many groups of objects are withheld.
     waiting: usize,
-    /// Since when proxies are served what is tried now; `None` until it is translated.
+    /// Since when the current step has been served; `None` until it is translated.
     since: Option<Instant>,
 }
 
-/// Says what proxies say of objects, until `stop`.
+/// Turns the proxies' NACKs and ACKs into verdicts about objects, until `stop`.
 pub async fn run(mut latest: Latest, ledger: Ledger, verdicts: mpsc::Sender<Verdict>, stop: CancellationToken) {
     let mut before = VecDeque::new();
     let mut judged: BTreeSet<Refused> = BTreeSet::new();
     let mut trial = Trial::default();
-    // Nearly always nothing is refused, and then nobody looks.
+    // NACKs are rare, so the ledger is only scanned for them after one was signalled.
     let mut is_open = false;
     loop {
         tokio::select! {
@@ -79,7 +79,7 @@ pub async fn run(mut latest: Latest, ledger: Ledger, verdicts: mpsc::Sender<Verd
             changed = latest.changed() => match changed {
                 Ok(()) => {
                     remember(&mut before, latest.borrow_and_update().as_deref());
-                    // What comes back after it was gone is refused anew.
+                    // A rejected resource that disappears and comes back is judged again.
                     judged.retain(|refused| before.back().is_some_and(|last| refused.is_in(last)));
                     trial.since = Some(Instant::now());
                 }
@@ -90,7 +90,7 @@ pub async fn run(mut latest: Latest, ledger: Ledger, verdicts: mpsc::Sender<Verd
         }
         if is_open {
             let refused = refused(&ledger);
-            // A proxy may answer before the translation is told here, and something newer may have been sent since.
+            // A proxy may NACK before its translation arrives here, and a newer version may have been sent since.
             let (served, other): (Vec<_>, Vec<_>) =
                 refused.into_iter().partition(|refused| before.back().is_some_and(|last| refused.is_in(last)));
             is_open = !other.is_empty();
@@ -139,7 +139,7 @@ fn remember(before: &mut VecDeque<Before>, translated: Option<&Translated>) {
     before.push_back(Before { resources: resources.clone(), tables, refused: BTreeSet::new() });
 }
 
-/// What proxies refuse now. A port that somebody else has is nobody's fault here.
+/// The resources that proxies currently reject, except for an address already in use, which is no object's fault.
 fn refused(ledger: &Ledger) -> BTreeSet<Refused> {
     let mut found = BTreeSet::new();
     for node in ledger.read() {
@@ -158,7 +158,7 @@ fn refused(ledger: &Ledger) -> BTreeSet<Refused> {
     found
 }
 
-/// Whether every connected proxy has taken all of a translation.
+/// Whether every connected proxy has ACKed all of a translation.
 fn is_taken(ledger: &Ledger, translation: &Before) -> bool {
     ledger.read().iter().all(|node| {
         let Some(table) = translation.tables.get(&node.node.ir_key) else { return true };
@@ -169,9 +169,9 @@ fn is_taken(ledger: &Ledger, translation: &Before) -> bool {
     })
 }
 
-/// The object that has to go for a resource to be taken, or those of which one or several have to; none where nobody can say.
+/// The object that caused a rejection, or the candidates of which at least one did; empty if that can't be determined.
 fn accused(before: &VecDeque<Before>, ledger: &Ledger, outcome: &Outcome, refused: &Refused) -> Vec<Accused> {
-    // What was refused once may be tried again: only since it was served last counts.
+    // A rejected version may be served more than once: consider only its latest unbroken run.
     let first = before.iter().rposition(|it| !refused.is_in(it)).map_or(0, |other| other + 1);
     let taken = last_taken(before, first, &versions_taken(ledger, refused), refused);
     let accuse = |(kind, key, path): (ObjectKind, ObjectKey, String)| {
@@ -199,7 +199,7 @@ fn accused(before: &VecDeque<Before>, ledger: &Ledger, outcome: &Outcome, refuse
     let of_the_fleet = |(kind, key): &(ObjectKind, &ObjectKey)| {
         !can_be_marked(*kind) || behind.contains(&(kind.names().kind.to_owned(), (*key).clone()))
     };
-    // Those that are held back already differ by that alone.
+    // Compare manifests: an object that is already quarantined differs by its mark alone.
     let is_written_anew = |(kind, key): &(ObjectKind, &ObjectKey)| {
         let manifest = |resources: &Resources| resources.get(kind.names().kind, key)?.manifest().ok();
         manifest(old) != manifest(new)
@@ -211,21 +211,21 @@ fn accused(before: &VecDeque<Before>, ledger: &Ledger, outcome: &Outcome, refuse
         .collect()
 }
 
-/// Whether objects of a kind say what proxies shall do. The others tell what there is, or what is allowed, and that counts whatever
-/// proxies say.
+/// Whether objects of a kind configure proxies. The other kinds describe what exists or is permitted, and always apply,
+/// even after a NACK.
 const fn is_asked_for(kind: ObjectKind) -> bool {
     use ObjectKind::{EndpointSlice, Namespace, ReferenceGrant, Service, ServiceImport};
     !matches!(kind, EndpointSlice | Namespace | ReferenceGrant | Service | ServiceImport)
 }
 
-/// The object whose words Envoy repeats, with its field.
+/// The object that Envoy's error quotes, with the field path.
 fn by_words(facts: &Facts<'_>, refused: &Refused) -> Option<(ObjectKind, ObjectKey, String)> {
     let culprit = culprit(facts, &refused.ir_key, &refused.text).filter(|culprit| culprit.proven)?;
     let key = ObjectKey::new(&culprit.object.namespace, &culprit.object.name);
     Some((ObjectKind::named(&culprit.object.kind)?, key, culprit.path.unwrap_or_default()))
 }
 
-/// The versions of the refused resource's type that proxies of the fleet have taken.
+/// The versions of the rejected resource's type that the fleet's proxies have ACKed.
 fn versions_taken(ledger: &Ledger, refused: &Refused) -> BTreeSet<String> {
     let mut versions = BTreeSet::new();
     for node in ledger.read().into_iter().filter(|node| node.node.ir_key == refused.ir_key) {
@@ -237,8 +237,8 @@ fn versions_taken(ledger: &Ledger, refused: &Refused) -> BTreeSet<String> {
     versions
 }
 
-/// The last translation before the one at `first` that proxies took, as far as it is about the type of what they refuse. Proxies that
-/// are new have taken nothing yet: then it is the last one of which they didn't refuse the same resource.
+/// The last translation before index `first` that proxies ACKed for the rejected resource's type. New proxies have
+/// ACKed nothing yet; then it is the last one in which they didn't reject the same resource.
 fn last_taken<'b>(
     before: &'b VecDeque<Before>,
     first: usize,

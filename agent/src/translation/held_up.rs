@@ -1,5 +1,5 @@
-//! EnvoyProxies that are deleted while Gateways name them: their fleets go on with them as they were. Those of the class in
-//! their place could turn an internal load balancer public.
+//! Retains EnvoyProxies that are deleted while Gateways refer to them, so that their fleets keep their settings.
+//! Falling back to the GatewayClass's settings could make an internal load balancer public.
 
 use std::sync::Arc;
 
@@ -9,15 +9,15 @@ use gateway_shared::api::kubernetes::metadata::{Object, ObjectKey, Timestamp};
 use gateway_shared::resources::Resources;
 use tracing::warn;
 
-/// The objects as they were the last time.
+/// The objects of the previous translation.
 #[derive(Debug, Default)]
 pub(crate) struct HeldUp {
     last: Resources,
 }
 
 impl HeldUp {
-    /// Puts back into `resources` what is gone and still named there, marked as deleted: as it would be while a finalizer
-    /// holds it up.
+    /// Restores to `resources` the deleted EnvoyProxies that are still referenced, with a deletion timestamp, as if a
+    /// finalizer held them.
     pub(crate) fn hold(&mut self, resources: &mut Resources) {
         let gone = self.last.envoy_proxies().iter().filter(|proxy| {
             resources.envoy_proxies().get(&proxy.key()).is_none() && is_named_by_a_gateway(resources, &proxy.key())
@@ -30,8 +30,8 @@ impl HeldUp {
     }
 }
 
-/// Whether a Gateway names this EnvoyProxy, and no class does: a class whose parameters are gone isn't accepted, and its
-/// fleets keep what they have.
+/// Whether a Gateway refers to this EnvoyProxy and no GatewayClass does: a class whose parameters are missing isn't
+/// accepted, and its fleets stay unchanged.
 fn is_named_by_a_gateway(resources: &Resources, key: &ObjectKey) -> bool {
     let by_class = resources.gateway_classes().iter().filter_map(|class| class.spec.parameters_ref.as_ref());
     let mut by_class = by_class.filter(|named| named.kind == EnvoyProxy::KIND);
@@ -42,7 +42,7 @@ fn is_named_by_a_gateway(resources: &Resources, key: &ObjectKey) -> bool {
     }) && !by_class.any(|named| *named.name == *key.name)
 }
 
-/// The same value again and again, once it is marked.
+/// The EnvoyProxy with a deletion timestamp. One that already has it is returned as the same `Arc`.
 fn deleted(proxy: &Arc<EnvoyProxy>, now: Option<Timestamp>) -> AnyObject {
     if proxy.metadata.deletion_timestamp.is_some() {
         return AnyObject::EnvoyProxy(Arc::clone(proxy));

@@ -1,7 +1,7 @@
-//! When changes came by: for each object its last few, for each fleet its last snapshots. `trace TYPE/NAME` is told from it.
+//! The change history behind `trace TYPE/NAME`: each object's last few changes, and each fleet's last snapshots.
 //!
-//! What proxies did with a snapshot stands in the ledger, for each proxy and type. Objects and proxies meet only when
-//! somebody asks, so that neither costs anything for the other.
+//! The proxies' ACKs and NACKs are in the ledger, per proxy and type. The two are joined only at query time, so that
+//! the cost doesn't grow with objects times proxies.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -18,10 +18,10 @@ use rustc_hash::FxHashMap;
 /// How many changes of one object are remembered.
 const CHANGES: usize = 3;
 
-/// How many snapshots of one fleet.
+/// How many snapshots of one fleet are remembered.
 const PUBLICATIONS: usize = 32;
 
-/// How many objects: those that changed longest ago are forgotten.
+/// How many objects are remembered; the least recently changed are evicted.
 const OBJECTS: usize = 10_000;
 
 /// The journal. Clones share their content.
@@ -30,9 +30,9 @@ pub struct Journal(Arc<Mutex<Pages>>);
 
 #[derive(Debug)]
 struct Pages {
-    /// Since when changes are noted, in milliseconds since 1970.
+    /// When recording began, in milliseconds since 1970.
     since: u64,
-    /// Counts translations, which is what ties an object's change to what came of it.
+    /// The number of the current translation, which links an object's change to the snapshots it produced.
     translation: u64,
     objects: FxHashMap<(Kind, ObjectKey), VecDeque<Change>>,
     publications: BTreeMap<Arc<str>, VecDeque<(u64, Publication)>>,
@@ -57,7 +57,8 @@ impl Default for Journal {
 }
 
 impl Journal {
-    /// Notes what differs between the objects of two translations; `seen`: when the newer ones came. Costs what differs.
+    /// Records the objects that differ between two translations; `seen` is when the newer ones arrived. The cost is
+    /// proportional to the difference.
     pub fn changed(&self, old: &Resources, new: &Resources, seen: SystemTime, translated: SystemTime) {
         self.with(|pages| {
             pages.translation = pages.translation.saturating_add(1);
@@ -97,12 +98,12 @@ impl Journal {
         });
     }
 
-    /// Forgets what a fleet was served that is gone.
+    /// Drops the snapshot history of a fleet that is gone.
     pub fn gone(&self, ir_key: &str) {
         self.with(|pages| drop(pages.publications.remove(ir_key)));
     }
 
-    /// Since when changes are noted, and those of one object that is served by `fleets`, the youngest first.
+    /// When recording began, and the changes of one object that `fleets` serve, newest first.
     #[must_use]
     pub fn of(&self, kind: Kind, key: &ObjectKey, fleets: &[Arc<str>]) -> (u64, Vec<Noted>) {
         self.with(|pages| {
@@ -128,9 +129,9 @@ impl Journal {
 }
 
 impl Pages {
-    /// Notes that an object changed, whose generation was `old` and is `new`; none where there is no such object.
+    /// Records that an object's generation changed from `old` to `new`; `None` means the object doesn't exist.
     fn note(&mut self, kind: Kind, key: &ObjectKey, old: Option<i64>, new: Option<i64>, change: Change) {
-        // Labels and annotations make no generation.
+        // Changes to labels and annotations don't increase the generation.
         if old == new && new > Some(0) {
             return;
         }
@@ -142,7 +143,7 @@ impl Pages {
         changes.push_back(Change { generation, removal: new.is_none(), ..change });
     }
 
-    /// Keeps at most so many objects, those that changed last.
+    /// Evicts the least recently changed objects when there are too many.
     fn forget(&mut self) {
         if self.objects.len() <= OBJECTS {
             return;

@@ -1,5 +1,5 @@
-//! What was found out about objects that proxies refuse, for agents to come: in the state directory or, for all agents of a control
-//! plane, in a ConfigMap. One that starts or takes over doesn't send what is refused again.
+//! Persists the quarantine: in the state directory, or in a ConfigMap shared by all agents of a control plane. An agent
+//! that starts or takes over then doesn't resend what proxies rejected.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -35,28 +35,28 @@ const FILE: &str = "refused.json";
 /// When a write that failed is tried again.
 const AGAIN: Duration = Duration::from_secs(10);
 
-/// Where it is kept.
+/// Where the quarantine is persisted.
 #[derive(Default)]
 pub enum RefusalMemory {
-    /// Nowhere: who starts has to find out anew.
+    /// Nowhere: a new agent has to find the rejected objects again.
     #[default]
     Nowhere,
     /// In this folder, which one agent uses at a time.
     Folder(PathBuf),
-    /// In a ConfigMap of this namespace, which all agents there follow.
+    /// In a ConfigMap of this namespace, which all agents there watch.
     Cluster(Client, String),
 }
 
-/// Both ends of a memory.
+/// The channels for loading and saving the quarantine.
 #[derive(Debug)]
 pub struct Remembered {
-    /// What an earlier agent held back, or another one does.
+    /// The objects quarantined by an earlier agent or another replica.
     pub known: watch::Receiver<Arc<[Accused]>>,
-    /// What is held back here.
+    /// The objects quarantined by this agent.
     pub held: watch::Sender<Arc<[Accused]>>,
 }
 
-/// An object as it is remembered.
+/// The persisted form of a quarantined object.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Record {
@@ -67,15 +67,15 @@ struct Record {
     /// The field, if it is known.
     field: String,
     message: String,
-    /// What it asks for.
+    /// The rejected content of the object.
     spec: Value,
-    /// The object as the fleet is served it.
+    /// The object's last accepted version.
     #[serde(skip_serializing_if = "Option::is_none")]
     served_as: Option<Value>,
 }
 
 impl RefusalMemory {
-    /// Remembers, as one of `tasks`.
+    /// Starts persisting the quarantine, as one of `tasks`.
     #[must_use]
     pub fn start(self, tasks: &Tasks) -> Remembered {
         let (held, ours) = watch::channel(Arc::default());
@@ -95,7 +95,7 @@ impl RefusalMemory {
     }
 }
 
-/// What an earlier agent left in the folder.
+/// Loads the quarantine that an earlier agent saved in the folder.
 fn read_file(folder: &Path) -> Arc<[Accused]> {
     let Ok(text) = std::fs::read(folder.join(FILE)) else { return Arc::default() };
     let records: Vec<Record> = serde_json::from_slice(&text).unwrap_or_else(|error| {
@@ -105,7 +105,7 @@ fn read_file(folder: &Path) -> Arc<[Accused]> {
     records.into_iter().filter_map(Record::accused).collect()
 }
 
-/// Writes down what is held back, whenever that changes.
+/// Writes the quarantine to the file whenever it changes.
 async fn keep(folder: PathBuf, mut held: watch::Receiver<Arc<[Accused]>>) {
     loop {
         changed(&mut held).await;
@@ -117,7 +117,7 @@ async fn keep(folder: PathBuf, mut held: watch::Receiver<Arc<[Accused]>>) {
     }
 }
 
-/// Tells other agents what is held back, and hears it from them.
+/// Syncs the quarantine with other agents through the ConfigMap.
 async fn share(maps: Api<ConfigMap>, mut held: watch::Receiver<Arc<[Accused]>>, tell: watch::Sender<Arc<[Accused]>>) {
     let named = watching::config().fields(&format!("metadata.name={REFUSED_CONFIG_MAP}"));
     let mut events = pin!(watching::follow(maps.clone(), named));
@@ -146,13 +146,14 @@ async fn share(maps: Api<ConfigMap>, mut held: watch::Receiver<Arc<[Accused]>>, 
     }
 }
 
-/// What agents say in the ConfigMap.
+/// The quarantined objects in the ConfigMap.
 fn read_map(map: ConfigMap) -> Arc<[Accused]> {
     let records = map.data.into_iter().flatten().filter_map(|(_, text)| serde_json::from_str::<Record>(&text).ok());
     records.filter_map(Record::accused).collect()
 }
 
-/// The entries of the ConfigMap for what is held back. Who may read it may not read Secrets.
+/// The ConfigMap entries for the quarantined objects. Secrets are left out, since the ConfigMap's readers may not be
+/// allowed to read them.
 fn entries(held: &[Accused]) -> BTreeMap<String, String> {
     let entry = |accused: &Accused| {
         let kind = accused.kind.names().kind;
@@ -162,7 +163,7 @@ fn entries(held: &[Accused]) -> BTreeMap<String, String> {
     held.iter().filter(|accused| accused.kind != Secret::ROW).filter_map(entry).collect()
 }
 
-/// What makes `now` of `before` in a merge patch. What others say stays.
+/// The merge patch from `before` to `now`. It leaves other agents' entries alone.
 fn changes(before: &BTreeMap<String, String>, now: &BTreeMap<String, String>) -> BTreeMap<String, Option<String>> {
     let gone = before.keys().filter(|name| !now.contains_key(*name)).map(|name| (name.clone(), None));
     let new = now.iter().filter(|(name, text)| before.get(*name) != Some(text));
@@ -205,7 +206,7 @@ impl Record {
         }
     }
 
-    /// The object, if this agent can read it and do without what it asks for.
+    /// The quarantine entry, if this agent can decode the object and hold it back.
     fn accused(self) -> Option<Accused> {
         let Self { fleet, kind, namespace, name, field, message, spec, served_as } = self;
         let kind = ObjectKind::named(&kind)?;

@@ -1,4 +1,4 @@
-//! The loop in the middle: a set of objects in, an outcome out. The latest wins; nothing queues.
+//! The translation loop: turns each set of objects into an outcome. The latest set wins; nothing queues.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
@@ -31,29 +31,29 @@ pub mod journal;
 pub mod memory;
 pub mod quarantine;
 
-/// However long a translation holds, the clock is looked at that often: somebody may set it.
+/// The longest time between translations, in case the system clock is changed.
 const LONGEST: Duration = Duration::from_mins(10);
 
-/// How long the first translation waits for answers to what it asks. Until then proxies go on with what another agent gave them,
-/// instead of losing each route whose guard has to be looked up first.
+/// How long the first translation waits for external data. Until then proxies keep their configuration from another
+/// agent, instead of losing every route whose policy needs a look-up first.
 const FIRST_ANSWERS: Duration = Duration::from_secs(10);
 
-/// The longest rest between two translations.
+/// The longest cooldown after a translation.
 const LONGEST_REST: Duration = Duration::from_millis(100);
 
 /// A translation and what it was made from.
 #[derive(Clone, Debug)]
 pub struct Translated {
-    /// What it gave.
+    /// Its result.
     pub outcome: Arc<Outcome>,
-    /// What the files said.
+    /// The provider's output that it was made from.
     pub loaded: Arc<Loaded>,
 }
 
-/// The latest translation, for whoever reads it or waits for the next; none before the first.
+/// A watch of the latest translation; `None` before the first.
 pub type Latest = watch::Receiver<Option<Arc<Translated>>>;
 
-/// What is kept from one translation to the next. Previews begin with a copy.
+/// The cache kept from one translation to the next. Previews start with a copy.
 #[derive(Clone, Debug, Default)]
 pub struct SharedCache(Arc<Mutex<pipeline::Cache>>);
 
@@ -66,7 +66,7 @@ impl SharedCache {
 
     fn translate(&self, resources: &Resources, config: &Config) -> Outcome {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        // A translation that breaks off leaves an empty one.
+        // A translation that panics leaves the cache empty.
         let mut cache = std::mem::take(&mut *kept);
         let outcome = pipeline::run(resources, config, &mut cache);
         *kept = cache;
@@ -74,38 +74,38 @@ impl SharedCache {
     }
 }
 
-/// Who is told of a translation.
+/// The consumers of a translation.
 #[derive(Clone, Debug)]
 pub struct Readers {
-    /// What proxies are served.
+    /// The snapshots served to proxies.
     pub snapshots: SnapshotCache,
     /// The latest translation.
     pub latest: watch::Sender<Option<Arc<Translated>>>,
-    /// What it left for the next.
+    /// The cache for the next translation.
     pub cache: SharedCache,
-    /// When changes came by.
+    /// The change history.
     pub journal: Journal,
-    /// What is counted.
+    /// The agent's metrics.
     pub metrics: Metrics,
-    /// What is counted about xDS.
+    /// The xDS metrics.
     pub xds_metrics: XdsMetrics,
-    /// Who has which port, where all proxies are on one host.
+    /// Which fleet owns which port, when all proxies are on one host.
     pub ports: Option<Arc<Mutex<Ports>>>,
 }
 
-/// What objects don't tell, asked and answered.
+/// The channels for requesting and receiving external data.
 #[derive(Debug)]
 pub struct Questions {
-    /// Who is to be asked.
+    /// The OIDC discovery documents and Wasm modules to fetch.
     pub wanted: watch::Sender<Arc<Wanted>>,
-    /// What came of it.
+    /// The results of those fetches.
     pub answers: watch::Receiver<Arc<Externals>>,
     /// What extension servers answered.
     pub servers: watch::Receiver<Arc<Answers>>,
 }
 
 impl Questions {
-    /// Has all that is `wanted` asked; says whether `answers` lack something of it.
+    /// Requests everything in `wanted`. Returns whether `answers` still lacks any of it.
     fn ask(&self, wanted: &Wanted, answers: &Externals) -> bool {
         self.wanted.send_if_modified(|asked| {
             let differs = **asked != *wanted;
@@ -118,17 +118,16 @@ impl Questions {
     }
 }
 
-/// What is known of objects that proxies refuse.
+/// The inputs of the quarantine.
 #[derive(Debug)]
 pub struct Refusals {
-    /// What proxies say now.
+    /// Verdicts from the proxies' current NACKs and ACKs.
     pub verdicts: mpsc::Receiver<Verdict>,
-    /// What was found out before, and by others.
+    /// The persisted quarantine, shared with earlier and other agents.
     pub remembered: Remembered,
 }
 
-/// Translates every set of objects that comes, and again when more is known of what they don't tell or proxies refuse one of
-/// them, until `stop`.
+/// Translates every new set of objects, and again when external data arrives or proxies reject an object, until `stop`.
 pub async fn run(
     mut objects: watch::Receiver<Option<Arc<Loaded>>>,
     mut questions: Questions,
@@ -184,7 +183,7 @@ pub async fn run(
                     }
                 }
                 Err(broken) => {
-                    // A fault of ours: the last good snapshots go on, and the next objects start from nothing kept.
+                    // A bug of ours: the last good snapshots stay, and the next translation starts with an empty cache.
                     readers.metrics.panicked();
                     error!(%broken, "a translation broke off; what was served before goes on");
                 }
@@ -194,7 +193,7 @@ pub async fn run(
         tokio::select! {
             () = stop.cancelled() => return,
             () = tokio::time::sleep(holds_for) => {}
-            // Whoever watches the objects says it when nobody does any more.
+            // If the provider ends, its own task reports that.
             () = changed(&mut objects) => {}
             () = changed(&mut questions.answers) => {}
             () = changed(&mut questions.servers) => {}
@@ -212,27 +211,26 @@ pub async fn run(
     }
 }
 
-/// How long to rest after a translation that took so long. A change after a quiet time is translated at once; of a stream
-/// of changes each translation takes in what came meanwhile, so that thousands of new objects don't cost thousands of
-/// translations of everything before them.
+/// The cooldown after a translation that took `took`. A change after a quiet period is translated at once. A stream of
+/// changes is batched, so that thousands of new objects don't cause thousands of full translations.
 fn rest_after(took: Duration) -> Duration {
     took.saturating_mul(3).min(LONGEST_REST)
 }
 
-/// The time, by which certificates are judged.
+/// The current time, for checking certificate validity.
 fn now() -> Option<Timestamp> {
     let seconds = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs();
     Timestamp::from_unix_seconds(i64::try_from(seconds).ok()?)
 }
 
-/// How long a translation made at `now` holds if nothing changes: until a certificate expires or becomes valid.
+/// How long a translation made at `now` stays valid if nothing changes: until a certificate expires or becomes valid.
 fn holds_until(translation: &Translation, now: Option<Timestamp>) -> Duration {
     let until = translation.fleets.values().filter_map(|fleet| fleet.holds_until).min();
     let seconds = until.zip(now).map(|(until, now)| until.saturating_sub(now.unix_seconds()).max(1));
     seconds.and_then(|seconds| u64::try_from(seconds).ok()).map_or(LONGEST, |it| Duration::from_secs(it).min(LONGEST))
 }
 
-/// Tells everyone of an outcome, whose objects were `seen` then. A fleet of which nothing usable is said keeps its snapshot.
+/// Publishes an outcome whose objects arrived at `seen`. A fleet without a usable new snapshot keeps its current one.
 fn publish(mut outcome: Outcome, loaded: Arc<Loaded>, seen: SystemTime, started: Instant, readers: &Readers) {
     let now = SystemTime::now();
     let before = readers.latest.borrow().clone();
@@ -252,10 +250,10 @@ fn publish(mut outcome: Outcome, loaded: Arc<Loaded>, seen: SystemTime, started:
             let fault = reason.faults.first().map(ToString::to_string).unwrap_or_default();
             warn!(ir_key = %key, fault, "the new configuration of this fleet is invalid; it keeps the one before");
             readers.xds_metrics.snapshot_created(false);
-            // An agent that has none from before leaves proxies with what another one gave them.
+            // If this agent has no earlier snapshot, proxies keep what another agent gave them.
             continue;
         }
-        // What extension servers have still to see isn't what shall be served.
+        // Don't serve a snapshot that extension servers have yet to process.
         if outcome.translation.keeps(key) || !snapshot.open.is_empty() {
             continue;
         }

@@ -1,5 +1,5 @@
-//! Objects that proxies refuse. Each is served without what they refuse until somebody changes it, and everything else on its
-//! listener goes on changing.
+//! The quarantine of objects that proxies reject. Each is served without the rejected part until it is changed, so that
+//! everything else on its listener can still be updated.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use gateway_shared::resources::Resources;
 use serde_json::Value;
 use tracing::{info, warn};
 
-/// An object, and what a proxy refuses it for.
+/// An object blamed for a NACK, and the reason.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Accused {
     /// The fleet whose proxies refuse it.
@@ -23,52 +23,52 @@ pub struct Accused {
     pub kind: ObjectKind,
     /// Its namespace and name.
     pub key: ObjectKey,
-    /// What it asked for then.
+    /// Its content when it was rejected, without metadata and status.
     pub spec: Value,
-    /// How it was when proxies took everything; `None` if it wasn't there.
+    /// Its version in the last translation that proxies ACKed; `None` if it didn't exist then.
     pub as_taken: Option<AnyObject>,
-    /// The field, if that is known, and Envoy's words.
+    /// The field, if known, and Envoy's error message.
     pub refusal: Refusal,
 }
 
-/// What proxies say of the objects they are served.
+/// What the proxies' NACKs and ACKs mean for the served objects.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Verdict {
-    /// Something of these has to go: of the only one, or of one or several of them.
+    /// At least one of these objects caused a NACK.
     Refused(Vec<Accused>),
-    /// What was tried last is taken: those that waited for it are next.
+    /// The current bisection step was ACKed: the withheld objects are tried next.
     Taken,
 }
 
 impl Accused {
-    /// Whether the fleet can do without what it asks for.
+    /// Whether the object can be quarantined: it can be marked as rejected, or has an accepted version to fall back to.
     pub(super) fn can_be_held_back(&self) -> bool {
         can_be_marked(self.kind) || self.as_taken.is_some()
     }
 
-    /// The object as it is in `resources`, unless somebody has changed it.
+    /// The object in `resources`, if it hasn't changed since it was rejected.
     fn unchanged(&self, resources: &Resources) -> Option<AnyObject> {
         let object = resources.get(self.kind.names().kind, &self.key)?;
         (spec_of(&object).as_ref() == Some(&self.spec)).then_some(object)
     }
 
-    /// Why the fleet isn't served what the object asks for, where its status can't say it.
+    /// The message that the fleet is served the object's previous version, for kinds whose status can't report it.
     fn why_as_taken(&self) -> String {
         let (kind, key, words) = (self.kind.names().kind, &self.key, &self.refusal.message);
         format!("{kind} {key} goes on as it was before its last change: {words}")
     }
 }
 
-/// Those that are held back.
+/// The quarantined objects.
 #[derive(Debug, Default)]
 pub(super) struct Quarantine {
     held: BTreeMap<(ObjectKind, ObjectKey), Accused>,
-    /// Those that wait until others are taken, since one or several of them all are refused. The last are next.
+    /// A stack of groups withheld during bisection until the other candidates are ACKed. The last group is tried next.
     waiting: Vec<Vec<Accused>>,
 }
 
 impl Quarantine {
-    /// Holds an object back, or half of several, to find out whom proxies refuse.
+    /// Quarantines a single object. Of several candidates it withholds half, to find the rejected one by bisection.
     pub(super) fn add(&mut self, mut accused: Vec<Accused>) {
         match accused.pop() {
             Some(only) if accused.is_empty() => self.hold(only),
@@ -80,12 +80,12 @@ impl Quarantine {
         }
     }
 
-    /// Lets those go that waited for the last ones to be taken.
+    /// Releases the most recently withheld group.
     pub(super) fn go_on(&mut self) {
         self.waiting.pop();
     }
 
-    /// Holds an object back. One that is refused all the same loses every rule it has.
+    /// Quarantines an object. If it is rejected again while quarantined, it loses all its rules.
     fn hold(&mut self, mut accused: Accused) {
         let Accused { ir_key, kind, key, spec, as_taken: _, refusal } = &mut accused;
         let place = (*kind, key.clone());
@@ -97,20 +97,21 @@ impl Quarantine {
         self.held.insert(place, accused);
     }
 
-    /// Holds back what others do, or an earlier agent did, unless it has changed since.
+    /// Adds the objects quarantined by other or earlier agents. Those that have changed since are released by `mark`.
     pub(super) fn recall(&mut self, known: &[Accused]) {
         for accused in known {
             self.held.entry((accused.kind, accused.key.clone())).or_insert_with(|| accused.clone());
         }
     }
 
-    /// Those that are held back.
+    /// The quarantined objects.
     pub(super) fn held(&self) -> Arc<[Accused]> {
         self.held.values().cloned().collect()
     }
 
-    /// Puts into `resources` what is held back, and forgets what has changed since, or is gone where `resources` are `complete`.
-    /// By IR key: why a fleet isn't served what objects ask for that have no status for it.
+    /// Applies the quarantine to `resources`. Releases objects that have changed, or that are gone if `resources` is
+    /// `complete`. Returns, by IR key, why a fleet is served the previous version of an object whose status can't
+    /// report it.
     pub(super) fn mark(&mut self, resources: &mut Resources, complete: bool) -> BTreeMap<Arc<str>, String> {
         let mut why: BTreeMap<Arc<str>, String> = BTreeMap::new();
         self.held.retain(|(kind, key), accused| {
@@ -134,7 +135,7 @@ impl Quarantine {
             group.retain(|accused| {
                 let Some(object) = accused.unchanged(resources) else { return false };
                 match &accused.as_taken {
-                    // Without a policy, or with the one before, somebody could get in who may not.
+                    // Fail closed: omitting a policy or using its previous version could allow unauthorized access.
                     _ if is_policy(accused.kind) => resources.insert(marked(object, &accused.refusal)),
                     Some(as_taken) => resources.insert(as_taken.clone()),
                     None => {
@@ -148,8 +149,8 @@ impl Quarantine {
     }
 }
 
-/// The half of them that waits until the others are taken. Where that can be, no policy is in it: what it covers would be closed
-/// meanwhile.
+/// The half of the candidates to withhold until the others are ACKed. It excludes policies where possible, since their
+/// targets would fail closed meanwhile.
 fn second_half(mut accused: Vec<Accused>) -> Vec<Accused> {
     accused.sort_by_key(|accused| !is_policy(accused.kind));
     let policies = accused.iter().filter(|accused| is_policy(accused.kind)).count();
@@ -157,8 +158,9 @@ fn second_half(mut accused: Vec<Accused>) -> Vec<Accused> {
     accused.split_off(half)
 }
 
-/// Whether translation knows what to leave out of objects of a kind: it closes what they cover, and says so in their statuses. The
-/// others hold what all else stands on, and go on as they were.
+/// Whether translation can handle objects of a kind that are marked as rejected: it fails closed for what they cover,
+/// and reports that in their statuses. Everything else depends on the other kinds, so those fall back to their previous
+/// version.
 pub(super) fn can_be_marked(kind: ObjectKind) -> bool {
     is_policy(kind) || RouteKind::of(kind).is_some()
 }
@@ -167,14 +169,14 @@ fn is_policy(kind: ObjectKind) -> bool {
     WrittenKind::named(kind.names().kind).is_some()
 }
 
-/// What an object asks for.
+/// An object's manifest without `metadata` and `status`.
 pub(super) fn spec_of(object: &AnyObject) -> Option<Value> {
     let mut manifest = object.manifest().ok()?;
     manifest.as_object_mut()?.retain(|name, _| !matches!(name.as_str(), "metadata" | "status"));
     Some(manifest)
 }
 
-/// The object as one that proxies refuse.
+/// The object, marked as rejected by proxies.
 fn marked(mut object: AnyObject, refusal: &Refusal) -> AnyObject {
     let refused = || Some(Box::new(refusal.clone()));
     match &mut object {

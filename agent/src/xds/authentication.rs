@@ -1,8 +1,7 @@
-//! Proxies that prove who they are with the token of their service account (GatewayNamespaceMode).
+//! Authenticates proxies by their service account token (GatewayNamespaceMode).
 //!
-//! A token says which account in which namespace it is for, and of which pod. The stream says which proxy it is
-//! (`node.id`) and whose configuration it wants (`node.cluster`). Only where both agree is anything sent: a proxy of one
-//! Gateway never sees the certificates of another.
+//! A token identifies a namespace, a service account and a pod. The stream claims a proxy (`node.id`) and a fleet
+//! (`node.cluster`). Nothing is sent unless the two match, so a proxy of one Gateway never sees another's certificates.
 
 use std::collections::HashMap;
 use std::future::Future;
@@ -21,22 +20,22 @@ use tonic::metadata::MetadataMap;
 use super::node::NodeIdentity;
 use crate::certificates::authority::SERVICE;
 
-/// How long an answer of the API server counts. A token that is revoked is refused on new streams after this time.
+/// How long a TokenReview result is cached. A revoked token is refused on new streams after this time.
 const REMEMBERED: Duration = Duration::from_secs(30);
 
-/// The most answers that are kept; beyond it the API server is asked each time.
+/// The maximum number of cached results; further tokens are reviewed every time.
 const REMEMBERED_AT_MOST: usize = 4096;
 
-/// How long the API server may take.
+/// The timeout for a TokenReview.
 const REVIEW_LIMIT: Duration = Duration::from_secs(5);
 
-/// What a user name of a service account begins with.
+/// The prefix of a service account's user name.
 const ACCOUNT_PREFIX: &str = "system:serviceaccount:";
 
-/// Where the API server says of which pod a token is.
+/// The key in the TokenReview's `user.extra` that holds the token's pod.
 const POD_NAME: &str = "authentication.kubernetes.io/pod-name";
 
-/// Whose token it is, as the API server says.
+/// A token's identity, according to the TokenReview.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bearer {
     /// The namespace of the service account, which is the pod's, too.
@@ -67,21 +66,21 @@ pub enum Refusal {
     /// The API server doesn't accept it.
     #[error("the API server refuses the token: {0}")]
     Invalid(String),
-    /// It belongs to somebody who is no service account.
+    /// It doesn't belong to a service account.
     #[error("the token is of {0}, not of a service account")]
     NoAccount(String),
     /// It is not bound to a pod, so anybody could have it.
     #[error("the token is not bound to a pod: use a projected volume with serviceAccountToken")]
     NoPod,
-    /// The pod is another one.
+    /// The token is for a different pod than the stream claims.
     #[error("the token is of pod {pod}, but the stream says it is {claimed}")]
     OtherPod {
-        /// The token's.
+        /// The token's pod.
         pod: String,
-        /// What the stream says.
+        /// The stream's `node.id`.
         claimed: String,
     },
-    /// The fleet is another one's.
+    /// The token's service account doesn't run the requested fleet.
     #[error("the token is of service account {namespace}/{account}, which doesn't run the proxies of {claimed}")]
     OtherFleet {
         /// The token's namespace.
@@ -93,7 +92,7 @@ pub enum Refusal {
     },
 }
 
-/// Who tokens have to be for: the Service of the control plane, as the bootstrap of proxies asks for them.
+/// The required token audience: the control plane's Service, as requested in the proxies' bootstrap.
 #[must_use]
 pub fn audience(config: &Config) -> String {
     format!("{SERVICE}.{}.svc.{}", config.controller_namespace, config.dns_domain)
@@ -109,10 +108,10 @@ pub fn account(translation: &Translation, ir_key: &str) -> Option<Account> {
     Some(Account { namespace: proxy.namespace.clone(), name: said.unwrap_or_else(|| proxy.name.clone()) })
 }
 
-/// Reads the API server's answer about a token for `audience`.
+/// Reads the TokenReview status of a token for `audience`.
 ///
 /// # Errors
-/// When the token is not one of a service account for us.
+/// When it is not a valid service account token for that audience.
 pub fn bearer(status: Option<TokenReviewStatus>, audience: &str) -> Result<Bearer, Refusal> {
     let TokenReviewStatus { authenticated, error, user, audiences } = status.unwrap_or_default();
     if let Some(error) = error.filter(|error| !error.is_empty()) {
@@ -121,7 +120,7 @@ pub fn bearer(status: Option<TokenReviewStatus>, audience: &str) -> Result<Beare
     if authenticated != Some(true) {
         return Err(Refusal::Invalid("it is not valid".to_owned()));
     }
-    // An API server that doesn't know audiences answers without them; then the token may be for anybody.
+    // An API server without audience support returns none; the token could then be meant for anyone.
     if !audiences.unwrap_or_default().iter().any(|it| it == audience) {
         return Err(Refusal::Invalid(format!("it is not for {audience}")));
     }
@@ -133,11 +132,11 @@ pub fn bearer(status: Option<TokenReviewStatus>, audience: &str) -> Result<Beare
     Ok(Bearer { namespace: namespace.to_owned(), account: account.to_owned(), pod })
 }
 
-/// Whether `bearer` may have what `node` asks for. `fleet`: the account of the fleet, where it is known; before the
-/// first translation it is what Gateways get unless an EnvoyProxy says otherwise.
+/// Authorizes `bearer` for the proxy and fleet that `node` claims. `fleet` is the fleet's account, if known; before the
+/// first translation, the Gateway's default account (without EnvoyProxy overrides) is assumed.
 ///
 /// # Errors
-/// Why not.
+/// The reason for refusing.
 pub fn admit(bearer: &Bearer, node: &NodeIdentity, fleet: Option<&Account>) -> Result<(), Refusal> {
     let Bearer { namespace, account, pod } = bearer;
     let pod = pod.as_deref().filter(|pod| !pod.is_empty()).ok_or(Refusal::NoPod)?;
@@ -166,13 +165,13 @@ fn token(metadata: &MetadataMap) -> Option<&str> {
     (!token.is_empty()).then_some(token)
 }
 
-/// A question in flight.
+/// A boxed future.
 pub type Answer<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-/// Asks whose token it is. An `Err` in words means that nobody could be asked.
+/// Reviews a token. The outer `Err` is a message that the review could not be performed.
 pub type Review = dyn Fn(String) -> Answer<Result<Result<Bearer, Refusal>, String>> + Send + Sync;
 
-/// Knows the account of a fleet by its IR key.
+/// Looks up a fleet's account by its IR key.
 pub type Fleets = dyn Fn(&str) -> Option<Account> + Send + Sync;
 
 /// Checks the token of every stream.
@@ -190,13 +189,13 @@ impl std::fmt::Debug for Authentication {
 }
 
 impl Authentication {
-    /// Asks `review` about tokens and `fleets` about accounts.
+    /// Uses `review` to verify tokens and `fleets` to look up accounts.
     #[must_use]
     pub fn new(review: Arc<Review>, fleets: Arc<Fleets>) -> Self {
         Self { review, fleets, remembered: Arc::default() }
     }
 
-    /// Asks the API server about tokens for `audience`.
+    /// Verifies tokens for `audience` with the API server's TokenReview API.
     #[must_use]
     pub fn by_api_server(client: Client, audience: String, fleets: Arc<Fleets>) -> Self {
         let review = move |token: String| -> Answer<Result<Result<Bearer, Refusal>, String>> {
@@ -216,10 +215,10 @@ impl Authentication {
         Self::new(Arc::new(review), fleets)
     }
 
-    /// Whether the stream that began with `metadata` may have what `node` asks for.
+    /// Authenticates the stream with the request headers `metadata`, and authorizes it for what `node` claims.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` when not, `UNAVAILABLE` when that couldn't be found out.
+    /// `UNAUTHENTICATED` when it is refused, `UNAVAILABLE` when the token couldn't be reviewed.
     pub async fn check(&self, metadata: &MetadataMap, node: &NodeIdentity) -> Result<(), Status> {
         let refused = |refusal: Refusal| Status::unauthenticated(refusal.to_string());
         let token = token(metadata).ok_or_else(|| refused(Refusal::NoToken))?;

@@ -14,13 +14,14 @@ use crate::xds::protocol::references::mentioned;
 pub struct Snapshot {
     /// The IR key of the fleet.
     pub ir_key: Arc<str>,
-    /// The hash of the content, shortened for people ([`Table::version`]).
+    /// The hash of the content, shortened for display ([`Table::version`]).
     pub version: String,
     /// When it was published.
     pub published_at: SystemTime,
     /// The resources.
     pub table: Arc<Table>,
-    /// Which clusters a listener or route configuration mentions; filled when somebody has to wait for one.
+    /// The clusters each listener or route configuration mentions; computed lazily, when a stream has to wait for a
+    /// cluster.
     references: Mutex<HashMap<(ResourceType, Arc<str>), Names>>,
 }
 
@@ -58,7 +59,7 @@ impl Snapshot {
 /// What a publication did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Published {
-    /// The content equals what was there: nobody was told.
+    /// The content is unchanged: followers were not notified.
     Unchanged,
     /// Everyone who follows this key sees the new snapshot.
     Replaced,

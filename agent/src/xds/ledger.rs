@@ -1,5 +1,5 @@
-//! The delivery ledger: what each proxy was sent, accepted, rejected and is kept waiting for. For each node and type,
-//! never for each object; readable at any time, without asking the proxies.
+//! The delivery ledger: what each proxy was sent, ACKed and NACKed, and what is held back from it. Kept per node and
+//! type, never per object; readable at any time without querying the proxies.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,22 +10,22 @@ use tokio::sync::Notify;
 
 use super::node::NodeIdentity;
 
-/// What one connected proxy was delivered.
+/// The delivery state of one connected proxy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeDelivery {
     /// The proxy and its fleet.
     pub node: NodeIdentity,
     /// Since when its oldest stream is open.
     pub connected_since: SystemTime,
-    /// Whether it speaks Delta (on its youngest stream).
+    /// Whether its newest stream uses Delta xDS.
     pub delta: bool,
     /// The version of the snapshot its streams work towards ([`super::cache::Snapshot::version`]); `None`: it waits for one.
     pub snapshot: Option<String>,
-    /// What it asked for, by type. A type it never asked for is absent.
+    /// The delivery state by type. A type it never requested is absent.
     pub types: BTreeMap<ResourceType, TypeDelivery>,
 }
 
-/// What one proxy was delivered of one type.
+/// One proxy's delivery state for one type.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TypeDelivery {
     /// How many resources it subscribes to.
@@ -38,14 +38,14 @@ pub struct TypeDelivery {
     pub rejected: Option<Rejection>,
     /// Changes that are not sent yet.
     pub held: Vec<HeldBack>,
-    /// When the last responses came by, oldest first.
+    /// The timing of the last responses, oldest first.
     pub passages: VecDeque<Passage>,
 }
 
 /// How many responses of one type are remembered for a proxy.
 const PASSAGES: usize = 16;
 
-/// When one response came by.
+/// When one response was sent and ACKed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Passage {
     /// The version of the type.
@@ -63,7 +63,7 @@ impl TypeDelivery {
         self.sent = Some(sent);
     }
 
-    /// Notes that the proxy has `version`: it accepted a response or, with nothing to be sent, had all of it.
+    /// Records that the proxy has `version`: it ACKed a response, or was already up to date with nothing to send.
     pub fn acknowledge(&mut self, version: String, at: SystemTime) {
         let answered = self.passages.iter_mut().find(|it| it.version == version && it.acknowledged.is_none());
         match answered {
@@ -106,7 +106,7 @@ pub struct Acknowledged {
 pub struct Rejection {
     /// The version of the type.
     pub version: String,
-    /// Envoy's words, unchanged.
+    /// Envoy's error message, verbatim.
     pub text: String,
     /// When.
     pub at: SystemTime,
@@ -119,7 +119,7 @@ pub struct Rejection {
 pub struct RejectedResource {
     /// Its name.
     pub name: Arc<str>,
-    /// Envoy's words on it, unchanged.
+    /// Envoy's error message for it, verbatim.
     pub text: Arc<str>,
     /// The version that was rejected, as on the wire.
     pub version: String,
@@ -132,7 +132,7 @@ pub struct HeldBack {
     pub name: Arc<str>,
     /// Whether it is to be removed.
     pub removal: bool,
-    /// Why it waits, in words.
+    /// A description of why it is held back.
     pub because: String,
 }
 
@@ -149,7 +149,7 @@ struct Streams {
     open: BTreeMap<u64, NodeDelivery>,
 }
 
-/// A stream's page in the ledger. It is torn out when the stream ends.
+/// A handle to one stream's ledger entry. Dropping it removes the entry.
 #[derive(Debug)]
 pub struct Page {
     ledger: Ledger,
@@ -192,7 +192,7 @@ impl Ledger {
         nodes.into_values().collect()
     }
 
-    /// Waits until a proxy has refused something since this was asked last. One can wait at a time.
+    /// Waits until a proxy has NACKed something since the last call. Supports only one waiter at a time.
     pub async fn refused(&self) {
         self.refused.notified().await;
     }
@@ -209,7 +209,7 @@ impl Ledger {
 }
 
 impl NodeDelivery {
-    /// Adds what a younger stream of the same proxy says.
+    /// Merges in the state of a newer stream of the same proxy.
     fn merge(&mut self, younger: &Self) {
         let Self { node: _, connected_since, delta, snapshot, types } = younger;
         self.connected_since = self.connected_since.min(*connected_since);
@@ -222,12 +222,12 @@ impl NodeDelivery {
 }
 
 impl Page {
-    /// Writes on the page of `kind`.
+    /// Updates the stream's entry for `kind`.
     pub fn of(&self, kind: ResourceType, write: impl FnOnce(&mut TypeDelivery)) {
         self.with(|delivery| write(delivery.types.entry(kind).or_default()));
     }
 
-    /// The proxy refused something of `kind`.
+    /// Records a NACK for `kind`.
     pub fn refuse(&self, kind: ResourceType, rejection: Rejection) {
         self.of(kind, |page| page.rejected = Some(rejection));
         self.ledger.refused.notify_one();

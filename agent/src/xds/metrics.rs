@@ -9,7 +9,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
-/// Whether something went well, as Envoy Gateway labels it.
+/// The success or failure label, as in Envoy Gateway.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct StatusLabels {
     status: &'static str,
@@ -42,7 +42,7 @@ struct DialectLabels {
     isDeltaStream: &'static str,
 }
 
-/// The metrics. Clones count together.
+/// The xDS metrics. Clones share the same metrics.
 #[derive(Clone, Debug)]
 pub struct XdsMetrics {
     snapshots_created: Family<StatusLabels, Counter>,
@@ -121,12 +121,12 @@ impl XdsMetrics {
         self.failed_handshakes.inc();
     }
 
-    /// A stream was refused: its token didn't prove what it claimed.
+    /// A stream was refused because it failed authentication.
     pub(super) fn stream_refused(&self) {
         self.refused_streams.inc();
     }
 
-    /// A stream of `node` took up a snapshot.
+    /// A stream of `node` received a new snapshot.
     pub(super) fn snapshot_delivered(&self, node: &str) {
         let labels = UpdateLabels { nodeID: node.to_owned(), status: "success" };
         self.snapshots_delivered.get_or_create(&labels).inc();

@@ -1,9 +1,9 @@
-//! The xDS server: what each fleet is served, how the protocol is spoken, and what each proxy said about it.
+//! The xDS server: each fleet's snapshot, the protocol, and each proxy's ACKs and NACKs.
 //!
-//! [`cache`] holds one snapshot for each IR key. [`stream`] is the protocol as a state machine without IO: it is told of
-//! requests and snapshots and asked for the next response; [`delta`] and [`sotw`] translate its two dialects, [`push`]
-//! decides what may go out now and what has to wait. [`session`] drives one machine from one gRPC stream, [`service`]
-//! is the tonic side, [`ledger`] remembers what every proxy acknowledged or rejected.
+//! [`cache`] holds one snapshot for each IR key. [`stream`] is the protocol as a state machine without IO: it receives
+//! requests and snapshots and is polled for the next response; [`delta`] and [`sotw`] adapt it to the two protocol
+//! variants, and [`push`] decides what can be sent now and what has to wait. [`session`] drives one state machine from
+//! one gRPC stream, [`service`] is the tonic side, and [`ledger`] records what every proxy acknowledged or rejected.
 
 pub mod authentication;
 pub mod cache;

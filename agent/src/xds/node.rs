@@ -1,22 +1,22 @@
-//! Which fleet a proxy belongs to, read from the node it introduces itself with.
+//! A proxy's identity and fleet, read from the `node` of its first request.
 
 use std::sync::Arc;
 
 use envoy_types::pb::envoy::config::core::v3::Node;
 use envoy_types::pb::envoy::config::core::v3::node::UserAgentVersionType;
 
-/// A proxy as it introduced itself on its stream.
+/// A proxy's identity, as it claims on its stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeIdentity {
     /// `node.id`: unique for each proxy (the pod's name in Kubernetes).
     pub id: Arc<str>,
     /// The IR key whose snapshot it is served: `node.cluster`, which the bootstrap sets with `--service-cluster`.
     pub ir_key: Arc<str>,
-    /// The version of its Envoy, as `1.39.0`, where it says one.
+    /// Its Envoy version, such as `1.39.0`, if it reports one.
     pub envoy: Option<Arc<str>>,
 }
 
-/// Why a proxy's introduction can't be used.
+/// Why a proxy's `node` can't be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NodeError {
     /// The first request of a stream carries no node, or a node without id.

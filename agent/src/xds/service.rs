@@ -1,4 +1,4 @@
-//! The gRPC side: the aggregated service and one service for each type, all in terms of the same machine.
+//! The gRPC services: ADS and one service for each type, all backed by the same state machine.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -45,7 +45,7 @@ use super::ledger::Ledger;
 use super::metrics::XdsMetrics;
 use super::session::{self, Shared};
 
-/// Responses computed ahead for one stream. More would only be older.
+/// How many responses are buffered for one stream. More would only be stale.
 const RESPONSES_AHEAD: usize = 2;
 
 /// How the server behaves.
@@ -57,14 +57,14 @@ pub struct XdsOptions {
     pub keepalive_interval: Duration,
     /// How long a probe may go unanswered.
     pub keepalive_timeout: Duration,
-    /// After about what time a proxy is asked to come again, so that proxies spread over replicas and prove anew who they
-    /// are. A tenth more or less is left to chance, or all would come at once.
+    /// The approximate age at which a proxy is asked to reconnect, so that proxies spread over replicas and
+    /// reauthenticate. It has 10% jitter either way, so that they don't all reconnect at once.
     pub max_connection_age: Duration,
-    /// How much longer a proxy may take that has yet to answer.
+    /// The grace period after that age for a proxy with unacknowledged responses.
     pub max_connection_age_grace: Duration,
     /// How long a push waits for the acknowledgement of what it depends on.
     pub hold_limit: Duration,
-    /// Who checks the token of every stream; `None` where proxies prove themselves otherwise.
+    /// Checks the token of every stream; `None` if proxies don't authenticate by token.
     pub authentication: Option<Authentication>,
 }
 
@@ -74,7 +74,7 @@ impl Default for XdsOptions {
             max_receive_bytes: 32 * 1024 * 1024,
             keepalive_interval: Duration::from_secs(30),
             keepalive_timeout: Duration::from_secs(10),
-            // Envoy Gateway takes 10, 11 or 12 hours, by chance.
+            // Envoy Gateway picks 10, 11 or 12 hours at random.
             max_connection_age: Duration::from_secs(11 * 60 * 60),
             max_connection_age_grace: Duration::from_secs(2 * 60),
             hold_limit: Duration::from_secs(15),
@@ -92,7 +92,7 @@ pub struct XdsServer {
 }
 
 impl XdsServer {
-    /// A server of what `cache` holds, which keeps `ledger` and `metrics`.
+    /// A server for the snapshots in `cache` that updates `ledger` and `metrics`.
     #[must_use]
     pub fn new(cache: SnapshotCache, ledger: Ledger, metrics: XdsMetrics, options: XdsOptions) -> Self {
         let (stop, stopping) = watch::channel(false);
@@ -123,7 +123,7 @@ impl XdsServer {
             .add_service(SecretDiscoveryServiceServer::new(service()).max_decoding_message_size(limit))
     }
 
-    /// Serves on `listener` until `shutdown` is ready; streams are then ended so that proxies come again elsewhere.
+    /// Serves on `listener` until `shutdown` is ready; streams are then closed so that proxies reconnect elsewhere.
     ///
     /// # Errors
     /// When the transport fails as a whole; a broken connection is no error.
@@ -151,8 +151,8 @@ impl XdsServer {
         let mut server = Server::builder()
             .http2_keepalive_interval(Some(self.options.keepalive_interval))
             .http2_keepalive_timeout(Some(self.options.keepalive_timeout))
-            // A connection says that it takes no more streams (GOAWAY) before the first of its streams ends by itself, so
-            // that the next one begins elsewhere. Whoever is still there when all have ended is cut off.
+            // Send GOAWAY before any of the connection's streams reaches its maximum age, so that the next stream uses
+            // a new connection. A connection that is still open after all its streams should have ended is closed.
             .max_connection_age(age / 10 * 9)
             .max_connection_age_grace(age / 5 + grace * 2);
         let stop = self.stop.clone();
@@ -164,7 +164,7 @@ impl XdsServer {
     }
 }
 
-/// All services: each stream becomes a task that drives one machine.
+/// Implements all services: each stream becomes a task that drives one state machine.
 #[derive(Clone, Debug)]
 struct Service {
     shared: Shared,

@@ -1,4 +1,5 @@
-//! One gRPC stream: drives a [`Stream`] from requests, snapshots and time, writes its page of the ledger, counts.
+//! One gRPC stream: drives a [`Stream`] from requests, snapshots and timers, and updates its ledger entry and the
+//! metrics.
 
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -32,13 +33,13 @@ pub(super) trait Request: Send + 'static {
     type Response: Send + 'static;
     /// The dialect.
     const DIALECT: Dialect;
-    /// The proxy's introduction, if the request carries one.
+    /// The request's `node`, if it has one.
     fn node(&self) -> Option<&Node>;
     /// The type it is about; empty if the service implies it.
     fn type_url(&self) -> &str;
-    /// Tells the machine.
+    /// Applies the request to the state machine.
     fn apply(&self, stream: &mut Stream, kind: ResourceType, now: Instant) -> Option<Event>;
-    /// Puts a push on the wire.
+    /// Converts a push to a wire response.
     fn response(push: &Push) -> Self::Response;
 }
 
@@ -91,17 +92,18 @@ pub(super) struct Shared {
     pub(super) ledger: Ledger,
     pub(super) metrics: XdsMetrics,
     pub(super) hold_limit: Duration,
-    /// After about what time a stream ends at the next quiet moment.
+    /// The approximate age after which a stream is closed as soon as it is idle.
     pub(super) age: Duration,
-    /// How long it waits for one.
+    /// How long after that age a busy stream may stay open.
     pub(super) grace: Duration,
-    /// Who checks the token of every stream.
+    /// Checks the token of every stream.
     pub(super) authentication: Option<Authentication>,
     /// Becomes true when the server stops; streams end then.
     pub(super) stopping: watch::Receiver<bool>,
 }
 
-/// Where responses go. Bounded: while the proxy doesn't read, nothing is computed for it, and then the latest.
+/// The response channel. It is bounded: while the proxy doesn't read, nothing is computed for it, and afterwards it
+/// gets the latest state.
 pub(super) type Responses<R> = mpsc::Sender<Result<<R as Request>::Response, Status>>;
 
 /// Serves one stream until it ends. `only`: the type of a single-type service; `None` for ADS.
@@ -154,7 +156,7 @@ async fn run<R: Request>(
         tokio::select! {
             request = requests.next() => match request {
                 Some(Ok(request)) => session.on_request(&request)?,
-                // The proxy closed the stream, or the connection broke: either way it comes back by itself.
+                // The proxy closed the stream or the connection broke: either way it reconnects by itself.
                 Some(Err(_)) | None => return Ok(()),
             },
             changed = follower.changed() => match changed {
@@ -186,7 +188,7 @@ async fn run<R: Request>(
     }
 }
 
-/// A stream whose proxy introduced itself.
+/// A stream whose proxy has identified itself.
 struct Session<R> {
     stream: Stream,
     node: NodeIdentity,
@@ -194,7 +196,7 @@ struct Session<R> {
     page: Page,
     metrics: XdsMetrics,
     opened: Instant,
-    /// What the ledger says is held, so that it is written only when it changes.
+    /// The held changes last written to the ledger, so that it is written only when they change.
     held: Vec<(ResourceType, HeldBack)>,
     /// The types of which the ledger shows a rejection.
     rejecting: BTreeSet<ResourceType>,
@@ -262,7 +264,7 @@ impl<R: Request> Session<R> {
         Ok(())
     }
 
-    /// The type a request is about; `None` if it is one nobody here serves, which is then never answered.
+    /// The type a request is for; `None` for a type we don't serve, which is never answered.
     fn kind(&self, type_url: &str) -> Result<Option<ResourceType>, Status> {
         match self.only {
             Some(only) if type_url.is_empty() || type_url == only.type_url() => Ok(Some(only)),
@@ -290,7 +292,7 @@ impl<R: Request> Session<R> {
         self.metrics.snapshot_delivered(&self.node.id);
         self.stream.on_snapshot(snapshot);
         for kind in ResourceType::ALL {
-            // Who subscribes to everything subscribes to as many as there are now.
+            // A wildcard subscription's resource count changes with the snapshot.
             if let Some(subscribed) = self.stream.subscribed(kind) {
                 self.page.of(kind, |page| page.subscribed = subscribed);
             }
@@ -308,8 +310,8 @@ impl<R: Request> Session<R> {
         Some(R::response(&push))
     }
 
-    /// Writes what waits into the ledger, and forgets rejections of what nobody wants any more: a change that was taken
-    /// back leaves nothing to send, so no acknowledgement will say that all is well again.
+    /// Writes the held changes to the ledger, and clears rejections that no longer apply: a reverted change leaves
+    /// nothing to send, so no ACK would clear them.
     fn write_standing(&mut self) {
         let stream = &self.stream;
         for kind in self.rejecting.extract_if(.., |kind| !stream.is_rejecting(*kind)) {

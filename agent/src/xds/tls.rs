@@ -1,4 +1,4 @@
-//! The xDS server on the network: TLS, and whose certificate is asked for.
+//! The xDS server's transports: Unix socket, plain TCP, and TLS with or without client certificates.
 
 use std::path::PathBuf;
 
@@ -13,7 +13,7 @@ use crate::program::tasks::Tasks;
 use crate::tls::incoming::{incoming, open};
 use crate::tls::material::{MaterialError, Peers, keep_fresh};
 
-/// What people call it when it ends before its time.
+/// The task's name, for the message when it ends early.
 const SERVER: &str = "the xDS server";
 
 /// How the xDS server is reached.
@@ -25,13 +25,13 @@ pub enum Transport {
     Tls {
         /// The directory with `tls.crt`, `tls.key` and `ca.crt`.
         certificates: PathBuf,
-        /// Whose certificates are asked for.
+        /// How proxies authenticate.
         proxies: Proxies,
     },
 }
 
 impl Transport {
-    /// How proxies prove who they are; `None` where they don't.
+    /// How proxies authenticate; `None` if they don't.
     #[must_use]
     pub const fn proxies(&self) -> Option<Proxies> {
         match self {
@@ -41,10 +41,10 @@ impl Transport {
     }
 }
 
-/// How a proxy proves who it is on an encrypted connection.
+/// How a proxy authenticates on a TLS connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Proxies {
-    /// With a certificate of our authority.
+    /// With a client certificate signed by our CA.
     ShowCertificates,
     /// With the token of its service account, on each stream.
     SendTokens,

@@ -1,4 +1,4 @@
-//! The archive itself: texts in one folder of a compressed tar file.
+//! The archive format: text files in one folder of a gzipped tar file.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -11,16 +11,16 @@ use flate2::write::GzEncoder;
 
 use crate::exit::{Exit, Failure};
 
-/// Texts by name.
+/// File contents by file name.
 pub type Texts = BTreeMap<String, String>;
 
-/// The most bytes that are read, unpacked: an archive can be made that unpacks to anything.
+/// The maximum unpacked size that is read, to guard against decompression bombs.
 const LIMIT: u64 = 2 << 30;
 
-/// Writes `texts` into the new file `path`, which only its owner may read. `seconds` is the time they are of.
+/// Writes `texts` to the new file `path`, which only its owner may read. `seconds` is their modification time.
 ///
 /// # Errors
-/// When it can't be written, or is there already.
+/// When the file can't be written, or already exists.
 pub fn write(path: &Path, texts: &Texts, seconds: u64) -> Result<(), Failure> {
     let failed = |error: std::io::Error| {
         Failure::new(Exit::Undetermined, format!("{} can't be written: {error}", path.display()))
@@ -45,10 +45,10 @@ pub fn write(path: &Path, texts: &Texts, seconds: u64) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The texts in the archive `path`.
+/// Reads the files in the archive `path`.
 ///
 /// # Errors
-/// When there is no such file, or it is no archive.
+/// When the file doesn't exist, or isn't an archive.
 pub fn read(path: &Path) -> Result<Texts, Failure> {
     let failed = |error: std::io::Error| {
         Failure::new(Exit::BadInput, format!("{} can't be read: {error}", path.display()))

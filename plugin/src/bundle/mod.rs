@@ -1,33 +1,33 @@
-//! An archive with what a control plane has and says, to be asked where there is no cluster.
+//! An archive of a control plane's objects and the agent's responses, which can be queried without a cluster.
 
 pub mod archive;
 pub mod recorded;
 
-/// The file in which the archive says what it is: a [`Recording`](gateway_shared::explain::recording::Recording).
+/// The archive's metadata: a [`Recording`](gateway_shared::explain::recording::Recording).
 pub const ABOUT: &str = "bundle.json";
-/// The folder with the objects, a list a kind.
+/// The folder with the objects, one list per kind.
 pub const OBJECTS: &str = "objects";
 /// The configuration file of the control plane.
 pub const CONFIGURATION: &str = "envoy-gateway.yaml";
-/// What the agent said: the version it is of, every object in a line, every object explained, and every proxy.
+/// The agent's version.
 pub const VERSION: &str = "answers/version.json";
-/// Every object in a line.
+/// The status rows of all objects.
 pub const STATUS: &str = "answers/status.json";
-/// Every object explained.
+/// The `explain` reports of all objects.
 pub const REPORTS: &str = "answers/explanations.json";
-/// Every proxy.
+/// The list of proxies.
 pub const PROXIES: &str = "answers/proxies.json";
-/// What proxies were served.
+/// The xDS resources that were served to proxies.
 pub const SERVED: &str = "answers/snapshot.json";
-/// What proxies had.
+/// The xDS resources that proxies had loaded.
 pub const HELD: &str = "answers/config.json";
-/// What passed in the seconds before.
+/// The traffic stats for the seconds before the archive was made.
 pub const TRAFFIC: &str = "answers/stats.json";
-/// What hung on what.
+/// The dependency graph of the objects.
 pub const GRAPH: &str = "answers/graph.json";
-/// How much proxies logged.
+/// The log levels of the proxies.
 pub const LEVELS: &str = "answers/log-level.json";
-/// What each proxy was started with, where that was asked for.
+/// The bootstrap of each proxy, with `--with-proxies`.
 pub const BOOTSTRAPS: &str = "proxies/bootstraps.json";
-/// What stands before the name of a proxy in that of its log, where that was asked for.
+/// The path prefix of the proxy logs, with `--with-proxies`. The proxy's name follows it.
 pub const LOGS: &str = "proxies/logs/";

@@ -1,4 +1,4 @@
-//! Answers from an archive: what the agent said when it was made or, where it said nothing, what its objects say.
+//! Answers queries from an archive: with the agent's recorded responses or, failing that, by translating its objects.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,15 +49,15 @@ use crate::offline::{self, Configuration};
 
 const WITH_PROXIES: &str = "`bundle --with-proxies` makes one that has";
 
-/// An archive that can be asked.
+/// An archive that can be queried.
 pub struct Recorded {
-    /// What it says of itself.
+    /// The archive's metadata.
     pub about: Recording,
     name: String,
     texts: Texts,
-    /// What its objects are translated with.
+    /// The configuration used to translate its objects.
     configuration: Configuration,
-    /// What they come to, once somebody asked.
+    /// The result of translating them, computed on first use.
     outcome: OnceCell<Outcome>,
 }
 
@@ -87,14 +87,14 @@ impl Recorded {
         Ok(Self { about, name, texts, configuration, outcome: OnceCell::new() })
     }
 
-    /// A file of it that is a document.
+    /// Parses one of the archive's JSON files.
     fn document<T: DeserializeOwned>(&self, file: &str) -> Result<Option<T>, Failure> {
         let read = |text| serde_json::from_str(text);
         let bad = |error| Failure::new(Exit::BadInput, format!("{}: {file} can't be read: {error}", self.name));
         self.texts.get(file).map(|text| read(text).map_err(bad)).transpose()
     }
 
-    /// The answer that isn't there, and why.
+    /// The error for data that the archive lacks, with the recorded reasons as hints.
     fn missing(&self, what: &str) -> Failure {
         let failure = Failure::new(Exit::Undetermined, format!("{} doesn't have {what}", self.name));
         self.about
@@ -103,7 +103,7 @@ impl Recorded {
             .fold(failure, |failure, it| failure.hint(format!("not read: {}: {}", it.what, it.why)))
     }
 
-    /// The objects, at the time of the archive.
+    /// The objects, with the clock set to the time the archive was made.
     fn objects(&self) -> Resources {
         let lists = self.texts.iter().filter(|(name, _)| name.starts_with(OBJECTS));
         let lists = lists.filter_map(|(_, text)| serde_json::from_str::<Value>(text).ok());
@@ -133,12 +133,12 @@ impl Recorded {
         })
     }
 
-    /// The same for answers that would be wrong if they were made from no objects.
+    /// The translation result, or an error if the archive has no objects, for queries that need them.
     fn with_objects(&self) -> Result<&Outcome, Failure> {
         Some(self.outcome()).filter(|outcome| !outcome.resources.is_empty()).ok_or_else(|| self.missing("objects"))
     }
 
-    /// The Gateways that a question is about.
+    /// The Gateways that a query selects.
     fn gateways(&self, gateway: &str, selector: &str) -> Result<Gateways, Failure> {
         if !selector.is_empty() {
             self.with_objects()?;
@@ -146,7 +146,7 @@ impl Recorded {
         Gateways::read(gateway, selector).map_err(|message| Failure::new(Exit::Usage, message))
     }
 
-    /// The fleets of `gateways`. Without objects they are known from `keys`, which are those of Gateways that aren't merged.
+    /// The fleets of `gateways`. Without objects they are taken from `keys`, the keys of Gateways that aren't merged.
     fn fleets<'k>(
         &self,
         gateways: &Gateways,
@@ -163,14 +163,14 @@ impl Recorded {
         }
     }
 
-    /// What its objects are translated with, and what they come to.
+    /// The archive's configuration, and the result of translating its objects.
     #[must_use]
     pub fn translated(self) -> (Configuration, Outcome) {
         self.outcome();
         (self.configuration, self.outcome.into_inner().unwrap_or_default())
     }
 
-    /// What was said about objects.
+    /// The reports for `questions`.
     ///
     /// # Errors
     /// When the archive is damaged.
@@ -189,7 +189,7 @@ impl Recorded {
                 Some(Report { object, layers, became, policies, .. }) => {
                     Ok(Report { became, policies, ..Report::new(object, layers, *all) })
                 }
-                // Its objects are not in an archive, so nobody can tell whether it was there.
+                // Archives don't hold extension resources, so it is unknown whether the object existed.
                 None if *kind == EXTENSION => Err(self.missing(&format!("an explanation of {asked}"))),
                 None => self.with_objects().map(|_| explain(&question, &facts)),
             }
@@ -197,10 +197,10 @@ impl Recorded {
         questions.iter().map(answer).collect()
     }
 
-    /// The rows there were, as far as `request` asks for them.
+    /// The status rows that match `request`.
     ///
     /// # Errors
-    /// When the archive is damaged, or the request can't be understood.
+    /// When the archive is damaged, or the request is invalid.
     pub fn status(&self, request: &StatusRequest) -> Result<StatusList, Failure> {
         let StatusRequest { targets, namespace, selector, at_once: _ } = request;
         let filter = self.filter(targets, namespace.as_ref(), selector)?;
@@ -212,7 +212,7 @@ impl Recorded {
         Ok(status::status(&Facts::new(self.with_objects()?, &sources, None), &filter))
     }
 
-    /// What a list is asked for.
+    /// Builds the filter for a list request.
     fn filter(&self, targets: &[Target], namespace: Option<&String>, selector: &str) -> Result<Filter, Failure> {
         let usage = |message: String| Failure::new(Exit::Usage, message);
         let objects = targets.iter().map(|target| meant(&target.kind, target.name.as_deref()));
@@ -224,10 +224,10 @@ impl Recorded {
         filter.among(&self.configuration.settings.extension_kinds()).map_err(usage)
     }
 
-    /// Where a request went then, as its objects have it.
+    /// Traces a request through the archived objects.
     ///
     /// # Errors
-    /// When several Gateways may be meant.
+    /// When the Gateway is ambiguous.
     pub fn trace(&self, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
         let sources = Sources::default();
         trace(&Facts::new(self.with_objects()?, &sources, None), request, gateway).map_err(|Unclear(gateways)| {
@@ -240,7 +240,7 @@ impl Recorded {
     /// The proxies of the Gateways of `request`.
     ///
     /// # Errors
-    /// When nobody told of them, or the archive is damaged.
+    /// When they weren't recorded, or the archive is damaged.
     pub fn proxies(&self, request: &ProxiesRequest) -> Result<ProxyList, Failure> {
         let gateways = self.gateways(&request.gateway, &request.selector)?;
         let mut list: ProxyList = self.document(PROXIES)?.ok_or_else(|| self.missing("proxies"))?;
@@ -249,10 +249,10 @@ impl Recorded {
         Ok(list)
     }
 
-    /// The resources of Envoy's that `request` asks for.
+    /// The Envoy resources that match `request`.
     ///
     /// # Errors
-    /// When nobody told of them, or the archive is damaged.
+    /// When they weren't recorded, or the archive is damaged.
     pub fn resources(&self, request: &ResourcesRequest) -> Result<ResourceList, Failure> {
         let ResourcesRequest { gateway, proxy, types, held, selector } = request;
         let file = if *held { HELD } else { SERVED };
@@ -272,7 +272,7 @@ impl Recorded {
         Ok(list)
     }
 
-    /// The names of the proxies that a question is about.
+    /// The names of the proxies that a query selects.
     fn proxy_names(&self, gateway: &str, selector: &str, proxy: &str) -> Result<BTreeSet<String>, Failure> {
         let all = self.proxies(&ProxiesRequest { gateway: gateway.to_owned(), selector: selector.to_owned() })?.items;
         let names: BTreeSet<String> =
@@ -280,10 +280,10 @@ impl Recorded {
         if names.is_empty() { Err(self.missing("such a proxy")) } else { Ok(names) }
     }
 
-    /// What proxies were started with.
+    /// The bootstraps of the proxies.
     ///
     /// # Errors
-    /// When it was made without that, or is damaged.
+    /// When the archive was made without them, or is damaged.
     pub fn bootstraps(&self, request: &BootstrapRequest) -> Result<BTreeMap<String, Value>, Failure> {
         let all: BTreeMap<String, Value> =
             self.document(BOOTSTRAPS)?.ok_or_else(|| self.missing("bootstraps").hint(WITH_PROXIES))?;
@@ -291,10 +291,10 @@ impl Recorded {
         Ok(all.into_iter().filter(|(proxy, _)| meant.contains(proxy)).collect())
     }
 
-    /// How much proxies logged.
+    /// The log levels of the proxies.
     ///
     /// # Errors
-    /// When nobody told, or the archive is damaged.
+    /// When they weren't recorded, or the archive is damaged.
     pub fn log_levels(&self, request: &LogLevelsRequest) -> Result<LogLevelList, Failure> {
         let mut list: LogLevelList = self.document(LEVELS)?.ok_or_else(|| self.missing("levels of logs"))?;
         let meant = self.proxy_names(&request.gateway, "", &request.proxy)?;
@@ -303,10 +303,11 @@ impl Recorded {
         Ok(list)
     }
 
-    /// The last lines of the proxies of an object, or of all. One that wasn't connected may be anybody's.
+    /// The last log lines of an object's proxies, or of all proxies. A proxy that wasn't connected is always included,
+    /// since its Gateway is unknown.
     ///
     /// # Errors
-    /// When it was made without them, or is damaged.
+    /// When the archive was made without logs, or is damaged.
     pub fn logs(&self, request: &LogsRequest) -> Result<Vec<LogLines>, Failure> {
         let others =
             request.target.as_ref().map(|target| self.proxies_of_others(target)).transpose()?.unwrap_or_default();
@@ -333,18 +334,18 @@ impl Recorded {
         Ok(all.filter(|proxy| !proxy.gateways.iter().any(is_meant)).map(|proxy| proxy.name).collect())
     }
 
-    /// What passed in the seconds before it was made.
+    /// The traffic stats for the seconds before the archive was made.
     ///
     /// # Errors
-    /// When nobody counted, or the archive is damaged.
+    /// When they weren't recorded, or the archive is damaged.
     pub fn traffic(&self) -> Result<Traffic, Failure> {
         self.document(TRAFFIC)?.ok_or_else(|| self.missing("figures of traffic"))
     }
 
-    /// The intermediate representation that its objects become, for the Gateways of `request`.
+    /// The IR of the archived objects, for the Gateways of `request`.
     ///
     /// # Errors
-    /// When it has no objects.
+    /// When the archive has no objects.
     pub fn representation(&self, request: &RepresentationRequest) -> Result<Value, Failure> {
         let outcome = self.with_objects()?;
         let fleets = self.fleets(&self.gateways(&request.gateway, &request.selector)?, std::iter::empty())?;
@@ -353,10 +354,11 @@ impl Recorded {
             .map_err(|error| Failure::new(Exit::Undetermined, format!("it can't be written as JSON: {error}")))
     }
 
-    /// What hung on what, as far as `request` asks for it: its objects say which, and the agent said how each did.
+    /// The dependency graph for `request`. It is built from the archived objects, with the node states that the agent
+    /// reported.
     ///
     /// # Errors
-    /// When nobody told, or the archive is damaged.
+    /// When it wasn't recorded, or the archive is damaged.
     pub fn graph(&self, request: &GraphRequest) -> Result<Graph, Failure> {
         let GraphRequest { targets, namespace, limit, selector } = request;
         let told: Option<Graph> = self.document(GRAPH)?;
@@ -382,10 +384,10 @@ impl Recorded {
         Ok(drawn)
     }
 
-    /// What would have come of applying `objects` then. What is secret in them can't be compared, and counts as unchanged.
+    /// Previews applying `objects` to the archived state. Secret values can't be compared, and count as unchanged.
     ///
     /// # Errors
-    /// When it has no objects.
+    /// When the archive has no objects.
     pub fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure> {
         let resources = &self.with_objects()?.resources;
         let comparable = |object: &AnyObject| {
@@ -407,10 +409,10 @@ impl Recorded {
         Ok(preview)
     }
 
-    /// The version the agent was of.
+    /// The agent's version.
     ///
     /// # Errors
-    /// When nobody told it, or the archive is damaged.
+    /// When it wasn't recorded, or the archive is damaged.
     pub fn version(&self) -> Result<VersionResponse, Failure> {
         let document: Value = self.document(VERSION)?.ok_or_else(|| self.missing("the agent's version"))?;
         let text = |field: &str| document.get(field).and_then(Value::as_str).unwrap_or_default().to_owned();
@@ -418,7 +420,7 @@ impl Recorded {
     }
 }
 
-/// The key that is written `namespace/name`.
+/// Parses a `namespace/name` key.
 fn key_of(text: &str) -> ObjectKey {
     text.split_once('/').map_or_else(|| ObjectKey::cluster(text), |(namespace, name)| ObjectKey::new(namespace, name))
 }

@@ -1,4 +1,4 @@
-//! `bundle`: what a control plane has and says, in one file without secrets.
+//! `bundle`: saves a control plane's objects and the agent's responses in one file, without secrets.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -43,10 +43,10 @@ use crate::installation::live;
 use crate::offline::{self, Read};
 use crate::render::printer::Printer;
 
-/// How long traffic is counted. Envoy adds up times every five seconds.
+/// How long traffic is sampled. Envoy merges its latency histograms every five seconds.
 const COUNTED: Duration = Duration::from_secs(6);
 
-/// How many objects are explained by one answer.
+/// How many objects are explained per request.
 const AT_ONCE: usize = 100;
 
 /// How many Secrets and ConfigMaps are read at the same time.
@@ -119,7 +119,7 @@ pub fn run(asked: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     Ok(Exit::Fine)
 }
 
-/// What is in the archive so far.
+/// The archive's contents so far.
 #[derive(Default)]
 struct Made {
     texts: Texts,
@@ -131,7 +131,7 @@ impl Made {
         self.missing.push(Missing { what: what.into(), why: why.into() });
     }
 
-    /// Adds a document, or why it isn't there.
+    /// Adds a document, or records why it is missing.
     fn document<T: Serialize>(&mut self, name: &str, answer: Result<&T, Failure>) {
         match answer {
             Ok(document) => drop(self.texts.insert(name.to_owned(), redaction::text(&written(document)))),
@@ -139,7 +139,7 @@ impl Made {
         }
     }
 
-    /// Adds objects, without what is secret in them: a list a kind.
+    /// Adds objects with their secrets redacted, one list per kind.
     fn objects(&mut self, objects: Vec<(ObjectKind, Value)>) {
         for kind in ObjectKind::ALL {
             let mut items: Vec<Value> =
@@ -158,11 +158,11 @@ fn written(document: &impl Serialize) -> String {
     serde_json::to_string_pretty(document).unwrap_or_default() + "\n"
 }
 
-/// What the agent says: its version, every object in a line and explained, every proxy.
+/// Records the agent's responses, such as its version, the status and report of every object, and the proxies.
 fn of_agent(live: &Live<'_>, made: &mut Made) {
     let version = match live.version() {
         Ok(VersionResponse { version, api_version }) => json!({"version": version, "apiVersion": api_version}),
-        // Who doesn't say its name says nothing.
+        // If even the version request fails, the others would too.
         Err(failure) => return made.misses("what the agent says", failure.to_string()),
     };
     made.document(VERSION, Ok(&version));
@@ -170,7 +170,7 @@ fn of_agent(live: &Live<'_>, made: &mut Made) {
     if let Ok(StatusList { items, hidden, .. }) = &status {
         hidden.iter().for_each(|what| made.misses(what.clone(), "you may not read them"));
         let questions = super::explain::about_each(items, true).into_iter();
-        // An agent that doesn't know one type answers none of the questions beside it.
+        // One unknown type fails the whole request, so extension resources are requested one by one.
         let (others, ours): (Vec<Question>, Vec<_>) = questions.partition(|question| question.kind == EXTENSION);
         let mut reports = Vec::new();
         for some in ours.chunks(AT_ONCE).chain(others.chunks(1)) {
@@ -198,7 +198,7 @@ fn of_agent(live: &Live<'_>, made: &mut Made) {
     made.document(TRAFFIC, traffic.as_ref().map_err(again));
 }
 
-/// What proxies were started with, and what they logged.
+/// Records the bootstraps and logs of the proxies.
 fn of_proxies(live: &Live<'_>, connection: &Connection, made: &mut Made) {
     let bootstraps = live.bootstraps(BootstrapRequest::default()).map(|(mut told, silent)| {
         silent.into_iter().for_each(|it| made.misses(format!("the bootstrap of {}", it.proxy), it.why));
@@ -224,7 +224,7 @@ fn of_proxies(live: &Live<'_>, connection: &Connection, made: &mut Made) {
     made.texts.extend(logs.iter().map(|(proxy, log)| (format!("{LOGS}{proxy}"), redaction::proxy_log(log))));
 }
 
-/// The list without what stands in fields that differ: some hold credentials.
+/// Redacts the values of fields that differ, since some hold credentials.
 fn without_values(mut list: ResourceList) -> ResourceList {
     for difference in list.items.iter_mut().flat_map(|item| &mut item.differences) {
         for value in [&mut difference.intended, &mut difference.actual] {
@@ -236,7 +236,7 @@ fn without_values(mut list: ResourceList) -> ResourceList {
     list
 }
 
-/// What passes now.
+/// Samples the current traffic.
 fn counted(live: &Live<'_>) -> Result<Traffic, Failure> {
     let mut first: Option<Sample> = None;
     let mut traffic = None;
@@ -253,20 +253,20 @@ fn counted(live: &Live<'_>) -> Result<Traffic, Failure> {
     traffic.ok_or_else(|| Failure::new(Exit::Undetermined, "the agent ended before anything was counted"))
 }
 
-/// The same failure, to be told.
+/// Copies a failure's message, so that it can be recorded.
 fn again(failure: &Failure) -> Failure {
     Failure::new(Exit::Undetermined, failure.to_string())
 }
 
-/// What the API server says: objects, the configuration, and how the control plane does.
+/// Records data from the API server: objects, the configuration, and the state of the control plane.
 async fn of_cluster(cluster: &Cluster, namespace: &str, made: &mut Made) {
-    // Where nobody answers, each question would take its time.
+    // Stop early if the API server is unreachable, or every request would wait for its timeout.
     match cluster.ask("get the version", cluster.client.apiserver_version()).await {
         Ok(info) => made.document("kubernetes.json", Ok(&json!({"version": info.git_version}))),
         Err(failure) => return made.misses("the cluster's objects", failure.to_string()),
     }
     let mut objects = Vec::new();
-    // Those that something refers to are read one by one: most of a cluster's are about something else.
+    // Only referenced Secrets and ConfigMaps are read, one by one: most of a cluster's are unrelated.
     let by_name = [ObjectKind::Secret, ObjectKind::ConfigMap];
     for kind in ObjectKind::ALL.iter().copied().filter(|kind| !by_name.contains(kind)) {
         objects.extend(listed(cluster, kind, made).await.into_iter().map(|object| (kind, object)));
@@ -297,7 +297,7 @@ async fn of_cluster(cluster: &Cluster, namespace: &str, made: &mut Made) {
     of_control_plane(cluster, namespace, made).await;
 }
 
-/// The objects of a kind: all, or those of our own namespace where only these may be listed.
+/// Lists the objects of a kind in all namespaces or, if that fails, in the context's namespace.
 async fn listed(cluster: &Cluster, kind: ObjectKind, made: &mut Made) -> Vec<Value> {
     let failure = match live::objects(cluster, kind, "").await {
         Ok(objects) => return typed(kind, objects),
@@ -314,7 +314,7 @@ async fn listed(cluster: &Cluster, kind: ObjectKind, made: &mut Made) -> Vec<Val
     Vec::new()
 }
 
-/// Members of a list don't say what they are.
+/// Adds `apiVersion` and `kind`, which list items lack.
 fn typed(kind: ObjectKind, objects: Vec<Value>) -> Vec<Value> {
     let names = kind.names();
     let typed = objects.into_iter().map(|object| {
@@ -327,7 +327,7 @@ fn typed(kind: ObjectKind, objects: Vec<Value>) -> Vec<Value> {
     typed.collect()
 }
 
-/// How the agents' pods do, what happened in their namespace, and what they logged.
+/// Records the status and logs of the agent pods, and the events in their namespace.
 async fn of_control_plane(cluster: &Cluster, namespace: &str, made: &mut Made) {
     let events = live::labelled::<Event>(&cluster.client, namespace, "");
     match cluster.ask("list events", events).await {

@@ -11,39 +11,39 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct Case {
-    /// What the report calls it; the request itself where it has no name.
+    /// The name in the report. Defaults to the request itself.
     pub(super) name: Option<String>,
     /// `[METHOD] URL`.
     pub(super) request: String,
     #[serde(default)]
     pub(super) headers: BTreeMap<String, String>,
-    /// The address that it comes from.
+    /// The client address.
     pub(super) from: Option<IpAddr>,
     #[serde(default)]
     pub(super) expect: Expected,
 }
 
-/// What has to come of a request. What isn't said doesn't matter.
+/// The expected outcome of a request. Unset fields aren't checked.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(super) struct Expected {
-    /// The status; what a backend answers counts as 200.
+    /// The status code. A response from a backend counts as 200.
     pub(super) status: Option<u32>,
-    /// The Route that takes it, `namespace/name`.
+    /// The Route that it matches, `namespace/name`.
     pub(super) route: Option<String>,
     /// A backend that it may go to: `namespace/name`.
     pub(super) backend: Option<String>,
-    /// Where a redirect leads.
+    /// The location of the redirect.
     pub(super) location: Option<String>,
 }
 
-/// What came of one case.
+/// The result of one case.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Checked {
     /// The case's name, or else the request.
     pub(super) name: String,
-    /// Where something else came of it than was expected, a sentence each.
+    /// How the outcome differs from the expectation, one sentence per difference.
     pub(super) differences: Vec<String>,
     /// Where the request goes.
     pub(super) trace: Trace,
@@ -68,7 +68,8 @@ impl Expected {
         self.status.is_some() || self.route.is_some() || self.backend.is_some() || self.location.is_some()
     }
 
-    /// What came of the request instead; empty where all is as expected. Without an expectation it has to be well.
+    /// How the outcome differs from the expectation; empty if it matches. Without an expectation, the request has to
+    /// succeed.
     pub(super) fn differences(&self, trace: &Trace) -> Vec<String> {
         let Self { status, route, backend, location } = self;
         let mut wrong = Vec::new();
@@ -81,7 +82,7 @@ impl Expected {
                 Some(response) => (response.status, format!("{} from {}", response.status, observed.proxy)),
                 None => (0, format!("none from {}", observed.proxy)),
             };
-            // What came counts for more than what was foretold.
+            // Observed responses take precedence over the prediction.
             let answers = if trace.live.is_empty() { vec![foretold] } else { trace.live.iter().map(came).collect() };
             let others = answers.into_iter().filter(|(got, text)| *got != status || text.is_empty());
             wrong.extend(others.map(|(_, text)| format!("expected was status {status}, and the answer is {text}")));
@@ -110,7 +111,7 @@ impl Expected {
     }
 }
 
-/// Whether `Service shop/cart:80` (or several of them) is what `shop/cart` names.
+/// Whether `backend`, like `Service shop/cart:80` (or a list of such), includes `wanted`, like `shop/cart`.
 fn names(backend: &str, wanted: &str) -> bool {
     backend.split(' ').any(|word| word == wanted || word.split(':').next() == Some(wanted))
 }

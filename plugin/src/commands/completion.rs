@@ -1,4 +1,4 @@
-//! `completion`: scripts for shells, and the program kubectl asks for choices.
+//! `completion`: shell completion scripts, and the completion helper that kubectl calls.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::cluster::{self, Cluster};
 use crate::exit::{Exit, Failure, Outcome};
 use crate::render::printer::Printer;
 
-/// What kubectl reads after the choices: "offer no file names" and "let the shell offer file names".
+/// The directives that kubectl reads after the choices: "offer no file names" and "let the shell offer file names".
 const NO_FILES: &str = ":4";
 const FILES: &str = ":0";
 
@@ -30,7 +30,8 @@ pub fn run(asked: &Completion, program: &'static str, printer: &mut Printer<'_>)
     Ok(Exit::Fine)
 }
 
-/// What `shell` reads. It is for the program itself: no shell completes a name with a space in it, as help has it.
+/// The completion script for `shell`. It completes `kubectl-gateway`: no shell completes a name with a space, like the
+/// one in the help.
 fn script(shell: Shell) -> String {
     let shell = match shell {
         Shell::Bash => clap_complete::Shell::Bash,
@@ -42,8 +43,8 @@ fn script(shell: Shell) -> String {
     String::from_utf8_lossy(&script).into_owned()
 }
 
-/// Where this program was found. kubectl calls a plugin by that path, and krew has a link there: what the link leads to has
-/// another place after each upgrade.
+/// The path this program was called by. kubectl calls a plugin by that path, where krew keeps a symlink whose target
+/// changes with each upgrade.
 fn called() -> std::io::Result<PathBuf> {
     let name = std::env::args_os().next().map(PathBuf::from);
     name.filter(|name| name.is_absolute()).map_or_else(std::env::current_exe, Ok)
@@ -80,7 +81,7 @@ fn install(into: Option<&Path>, program: &str, printer: &mut Printer<'_>) -> Out
     Ok(Exit::Fine)
 }
 
-/// Writes a file that may be run.
+/// Writes an executable file.
 fn write_executable(path: &Path, text: &str) -> std::io::Result<()> {
     std::fs::write(path, text)?;
     #[cfg(unix)]
@@ -91,7 +92,7 @@ fn write_executable(path: &Path, text: &str) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Whether programs in `folder` are found by name.
+/// Whether `folder` is on `PATH`.
 fn is_on_path(folder: &Path) -> bool {
     let Some(path) = std::env::var_os("PATH") else { return false };
     let canonical = |path: PathBuf| path.canonicalize().unwrap_or(path);
@@ -99,7 +100,7 @@ fn is_on_path(folder: &Path) -> bool {
     std::env::split_paths(&path).any(|entry| canonical(entry) == wanted)
 }
 
-/// Prints the choices for the last word, one a line, then what kubectl shall do beside them.
+/// Prints the completions for the last word, one per line, followed by the directive for kubectl.
 ///
 /// # Errors
 /// When stdout can't be written.
@@ -122,10 +123,10 @@ pub fn complete(asked: &Complete, program: &'static str, printer: &mut Printer<'
     Ok(Exit::Fine)
 }
 
-/// How long the cluster may take to name objects: a shell waits.
+/// The timeout for listing object names. It is short because a shell is waiting.
 const NAMES_LIMIT: Duration = Duration::from_secs(2);
 
-/// The objects that `TYPE/` can be continued with. An unknown type offers none.
+/// The completions for `TYPE/`: the objects of that type. Empty for an unknown type.
 fn objects(before: &[String], last: &str) -> Vec<String> {
     let Some((word, _)) = last.split_once('/') else { return Vec::new() };
     let Some(kind) = Kind::parse(word) else { return Vec::new() };
@@ -134,14 +135,14 @@ fn objects(before: &[String], last: &str) -> Vec<String> {
 
 /// Objects whose names can be offered.
 enum Listed {
-    /// Those of the namespace that the words before name.
+    /// Objects of a kind, in the namespace that the preceding words select.
     Here(Kind),
-    /// Gateways of all namespaces, each with its own.
+    /// Gateways of all namespaces, as `namespace/name`.
     Gateways,
     Namespaces,
 }
 
-/// Names of objects in the cluster that the words `before` mean. One that doesn't answer in time offers none.
+/// Lists object names in the cluster that the words `before` select. Empty if it doesn't respond in time.
 fn names(before: &[String], listed: &Listed) -> Vec<String> {
     let value = |names: &[&str]| {
         before.iter().enumerate().find_map(|(index, word)| match word.split_once('=') {
@@ -180,11 +181,11 @@ fn names(before: &[String], listed: &Listed) -> Vec<String> {
     found.into_iter().flat_map(|list| list.items).filter_map(name).collect()
 }
 
-/// What `last` can become after the words `before`.
+/// The completions for `last`, given the words `before`.
 fn choices(root: &clap::Command, before: &[String], last: &str) -> (Vec<String>, &'static str) {
     let mut command = root;
     let mut open: Option<&clap::Arg> = None;
-    // How many words stand there that belong to no flag.
+    // The number of positional arguments so far.
     let mut given = 0;
     for word in before {
         if open.take().is_some() {
@@ -211,7 +212,7 @@ fn choices(root: &clap::Command, before: &[String], last: &str) -> (Vec<String>,
         return (longs.filter(|choice| choice.starts_with(last)).collect(), NO_FILES);
     }
     let verbs = command.get_subcommands().filter(|sub| !sub.is_hide_set()).map(|sub| sub.get_name().to_owned());
-    // The last one may be repeated.
+    // The last positional argument may be repeated.
     let positional = command.get_positionals().nth(given).or_else(|| command.get_positionals().last());
     let values = positional.map(clap::Arg::get_possible_values).unwrap_or_default();
     let values = values.into_iter().map(|value| value.get_name().to_owned());
@@ -225,7 +226,7 @@ fn choices(root: &clap::Command, before: &[String], last: &str) -> (Vec<String>,
     (choices.filter(|choice| choice.starts_with(last)).collect(), NO_FILES)
 }
 
-/// The flags of `command`, and those of the root that hold everywhere.
+/// The flags of `command`, and the global flags of the root.
 fn flags<'a>(command: &'a clap::Command, root: &'a clap::Command) -> impl Iterator<Item = &'a clap::Arg> {
     let own = command.get_arguments().filter(|argument| !argument.is_positional() && !argument.is_hide_set());
     let global = root.get_arguments().filter(move |argument| {
@@ -234,7 +235,7 @@ fn flags<'a>(command: &'a clap::Command, root: &'a clap::Command) -> impl Iterat
     own.chain(global)
 }
 
-/// The flag that `word` is.
+/// The flag that `word` names.
 fn find_flag<'a>(command: &'a clap::Command, root: &'a clap::Command, word: &str) -> Option<&'a clap::Arg> {
     let long = word.strip_prefix("--");
     let short = word.strip_prefix('-').filter(|rest| rest.chars().count() == 1).and_then(|rest| rest.chars().next());
@@ -248,7 +249,7 @@ fn takes_value(flag: &clap::Arg) -> bool {
     matches!(flag.get_action(), clap::ArgAction::Set | clap::ArgAction::Append)
 }
 
-/// What `typed`, the value of `flag`, can become after the words `before`.
+/// The completions for `typed`, the value of `flag`, given the words `before`.
 fn values(flag: &clap::Arg, before: &[String], typed: &str, prefix: &str) -> (Vec<String>, &'static str) {
     let listed = match flag.get_id().as_str() {
         "gateway" => Some(Listed::Gateways),

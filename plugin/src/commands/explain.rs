@@ -23,13 +23,13 @@ use crate::offline;
 use crate::render::printer::Printer;
 use crate::render::report::report as as_text;
 
-/// What stands in the place of a type before a name in Envoy.
+/// The word used instead of a type before the name of an Envoy resource.
 const XDS: &str = "xds";
 
-/// Answers the question about each object.
+/// Explains each object.
 ///
 /// # Errors
-/// When the question can't be asked: a wrong word, files that can't be read, an agent that doesn't answer.
+/// When an argument is invalid, files can't be read, or the agent doesn't respond.
 pub fn run(asked: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
     let Explain { object, scope, all, fix, yes, files, agent, output } = asked;
     if let [word, name] = object.as_slice()
@@ -93,7 +93,7 @@ pub fn run(asked: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) 
     Ok(offline.exit(reports.iter().map(|report| exit(report, false)).max().unwrap_or(Exit::Fine)))
 }
 
-/// The questions about `targets`, each of which has to be one object; those without a namespace of their own are of this one.
+/// The questions for `targets`, each of which has to name one object. `namespace` is the default namespace.
 pub(super) fn questions(targets: Vec<Target>, namespace: &str, all: bool) -> Result<Vec<Question>, Failure> {
     let question = |Target { kind, name }: Target| {
         let (word, typed) = typed(kind, name.as_deref());
@@ -117,7 +117,7 @@ pub(super) fn about_each(rows: &[Row], all: bool) -> Vec<Question> {
     questions.collect()
 }
 
-/// The same of objects that were looked for.
+/// A question about each object that a search found. Fails if a named object is missing, or nothing was found.
 fn found(rows: &[Row], filter: &Filter, all: bool) -> Result<Vec<Question>, Failure> {
     let missing = status::missing(filter, rows.iter().map(|row| &row.object)).into_iter().next();
     if let Some(what) = missing.or_else(|| rows.is_empty().then(|| "such object".to_owned())) {
@@ -128,7 +128,7 @@ fn found(rows: &[Row], filter: &Filter, all: bool) -> Result<Vec<Question>, Fail
     Ok(about_each(rows, all))
 }
 
-/// The files in which the objects stand that `reports` speak of, in the order in which they count.
+/// The files that define the objects mentioned in `reports`, in the order in which they are applied.
 fn files_of(reports: &[Report]) -> Vec<PathBuf> {
     let findings = reports.iter().flat_map(|report| &report.layers).flat_map(|layer| &layer.findings);
     let objects = reports.iter().map(|report| &report.object).chain(findings.map(|finding| &finding.object));
@@ -136,7 +136,7 @@ fn files_of(reports: &[Report]) -> Vec<PathBuf> {
     files.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-/// Has a finding name the line of the field that is at fault, not that of its object.
+/// Points a finding at the line of the faulty field instead of the line of its object.
 pub(super) fn name_line(finding: &mut Finding, files: &[SourceFile]) {
     let (Some(path), Some(origin)) = (&finding.path, &finding.object.origin) else { return };
     let is_in = |file: &&SourceFile| origin.rsplit_once(':').is_some_and(|(name, _)| name == file.name);
@@ -146,8 +146,8 @@ pub(super) fn name_line(finding: &mut Finding, files: &[SourceFile]) {
     }
 }
 
-/// How the command ends on this answer. Files can't answer for what only an agent knows, so without one (`live`) that
-/// isn't held against them.
+/// The exit code for a report. Files lack the state that only an agent has, so without an agent (`live`) an unknown
+/// verdict isn't an error.
 fn exit(report: &Report, live: bool) -> Exit {
     match report.verdict {
         Verdict::No => Exit::Problem,

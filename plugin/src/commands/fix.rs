@@ -1,4 +1,4 @@
-//! `explain --fix`: the first thing to do about each object, ready to be run, or done.
+//! `explain --fix`: prints or applies the first fix for each object.
 
 use gateway_shared::explain::fix::edit;
 use gateway_shared::explain::fix::{Action, Fix, Patch};
@@ -14,8 +14,8 @@ use crate::input::SourceFile;
 use crate::installation::terminal;
 use crate::render::printer::Printer;
 
-/// Prints what can be run, as a script: words are comments in it. Objects of a standalone agent are in no cluster that `kubectl
-/// patch` could reach: `in_files` has the flags that lead to it, and there the fix is to apply the fix.
+/// Prints the fixes as a script, with their descriptions as comments. `kubectl patch` can't reach the objects of a
+/// standalone agent, so for those the script runs `--fix=apply`, with the flags in `in_files` that select that agent.
 ///
 /// # Errors
 /// When the output can't be written.
@@ -45,7 +45,7 @@ pub(super) fn print(
     }
 }
 
-/// The first fix for each report. Where there is none, that is said.
+/// The first fix of each report. Prints a note for a report that has none.
 fn fixes<'r>(reports: &'r [Report], printer: &mut Printer<'_>) -> Vec<(&'r Report, &'r Fix)> {
     let mut fixes = Vec::new();
     for report in reports {
@@ -60,16 +60,17 @@ fn fixes<'r>(reports: &'r [Report], printer: &mut Printer<'_>) -> Vec<(&'r Repor
     fixes
 }
 
-/// How the command ends where nothing can be done about what is broken.
+/// The exit code: a problem if something is broken and has no fix.
 fn without_fix(reports: &[Report]) -> Exit {
     let is_left = |report: &Report| report.fix().is_none() && report.first_broken().is_some();
     if reports.iter().any(is_left) { Exit::Problem } else { Exit::Fine }
 }
 
-/// Changes the files that objects stand in, and nothing else in them. What came from stdin goes to stdout.
+/// Applies the fixes to the files that define the objects, leaving the rest of each file alone. Input from stdin goes
+/// to stdout.
 ///
 /// # Errors
-/// When a file can't be changed or written; those before it are.
+/// When a file can't be changed or written. Earlier files stay changed.
 pub(super) fn in_files(reports: &[Report], mut files: Vec<SourceFile>, printer: &mut Printer<'_>) -> Outcome {
     let mut exit = without_fix(reports);
     for (report, fix) in fixes(reports, printer) {
@@ -102,7 +103,7 @@ pub(super) fn in_files(reports: &[Report], mut files: Vec<SourceFile>, printer: 
     Ok(exit)
 }
 
-/// Which of `files` holds the object that `patch` changes, and its text afterwards. The last one counts.
+/// The index of the file that holds the object that `patch` changes, and its patched text. The last such file wins.
 fn changed(files: &[SourceFile], patch: &Patch) -> Result<Option<(usize, String)>, Failure> {
     for (index, file) in files.iter().enumerate().rev() {
         let text = edit::patched(&file.text, patch).map_err(|why| {
@@ -120,10 +121,10 @@ fn by_hand(fix: &Fix, why: &str) -> Failure {
     Failure::new(Exit::BadInput, why).hint(format!("do it by hand: {}", fix.text))
 }
 
-/// Changes the objects in the cluster, each after asking.
+/// Applies the fixes in the cluster, asking for confirmation of each.
 ///
 /// # Errors
-/// When there is nobody to ask, or the API server refuses.
+/// When there is no terminal to confirm on, or the API server refuses.
 pub(super) fn in_cluster(reports: &[Report], connection: &Connection, yes: bool, printer: &mut Printer<'_>) -> Outcome {
     let mut exit = without_fix(reports);
     for (_, fix) in fixes(reports, printer) {
@@ -143,7 +144,7 @@ pub(super) fn in_cluster(reports: &[Report], connection: &Connection, yes: bool,
     Ok(exit)
 }
 
-/// Does it through the API server.
+/// Applies `action` through the API server.
 async fn run(cluster: &Cluster, action: &Action) -> Result<(), Failure> {
     let manifest = match action {
         Action::Patch(patch) => json!({

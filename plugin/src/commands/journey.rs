@@ -1,4 +1,4 @@
-//! `trace TYPE/NAME`: how the last changes of an object travelled, and how the next one does.
+//! `trace TYPE/NAME`: how an object's latest changes propagated, or how the next one does.
 
 use std::time::Duration;
 
@@ -15,13 +15,13 @@ use crate::render::journey::{journey as as_text, of_change};
 use crate::render::printer::Printer;
 use crate::render::style::Mark;
 
-/// How often the agent is asked while a change is awaited.
+/// How often the agent is polled while waiting for a change.
 const PAUSE: Duration = Duration::from_millis(300);
 
-/// Tells of the changes there were or, with `follow`, of the next one.
+/// Prints the past changes or, with `follow`, the next one.
 ///
 /// # Errors
-/// When the agent doesn't answer.
+/// When the agent doesn't respond.
 pub(super) fn run(
     kind: Kind,
     name: &str,
@@ -46,7 +46,7 @@ pub(super) fn run(
             }
             journey = loop {
                 std::thread::sleep(PAUSE);
-                // An agent that is being replaced answers again in a moment, and begins to note changes anew.
+                // An agent that is being replaced responds again shortly, with an empty change history.
                 match live.journey(kind, &key) {
                     Ok(newer) => break newer,
                     Err(failure) => running.tell(&failure.to_string(), printer),
@@ -64,11 +64,11 @@ pub(super) fn run(
     Ok(if arrived { Exit::Fine } else { Exit::Problem })
 }
 
-/// How an object was when its next change was asked for.
+/// The state of an object when the wait for its next change began.
 struct Before {
     generation: Option<i64>,
     removal: bool,
-    /// When the agent had the last change, or began to note any.
+    /// When the agent saw the last change, or began to record changes.
     seen: u64,
 }
 
@@ -82,8 +82,8 @@ impl Before {
         }
     }
 
-    /// Whether `change` came later. Of several agents each has its own time for the same change, and any may answer: what
-    /// they agree on is the generation.
+    /// Whether `change` is newer. Any of several agents may respond, each with its own timestamp for the same change,
+    /// so only the generation is comparable between them.
     fn is_older_than(&self, change: &Travelled) -> bool {
         let is_same =
             change.generation.is_some() && change.generation == self.generation && change.removal == self.removal;
@@ -91,12 +91,12 @@ impl Before {
     }
 }
 
-/// When the agent had the change.
+/// When the agent saw the change.
 fn seen(change: &Travelled) -> Option<u64> {
     change.steps.iter().find(|step| step.name == "seen")?.at
 }
 
-/// The step a change has come to.
+/// Describes the first step that a change hasn't completed.
 fn on_its_way(change: &Travelled) -> String {
     let next = change.steps.iter().find(|step| !step.done);
     next.map(|step| format!("{}: {}", step.name, step.note)).unwrap_or_default()

@@ -1,4 +1,4 @@
-//! `explain xds NAME`: which object made something of Envoy's.
+//! `explain xds NAME`: which object an Envoy resource was generated for.
 
 use gateway_shared::inspect::resources::{Held, ResourceList};
 
@@ -10,10 +10,10 @@ use crate::exit::{Exit, Failure, Outcome};
 use crate::input::Reader;
 use crate::render::printer::Printer;
 
-/// Says it of the resource called `name`, or of the route or filter chain in one.
+/// Prints the source object of the resource called `name`, or of the route or filter chain of that name.
 ///
 /// # Errors
-/// When the question can't be asked, or nothing has this name.
+/// When the query fails, or nothing has this name.
 pub(super) fn run(
     name: &str,
     files: &Files,
@@ -37,12 +37,13 @@ pub(super) fn run(
     Ok(exit)
 }
 
-/// `item`, if it or something in it is called `name`; then with nothing else in it, and with the object of that.
+/// `item`, if it or one of its parts is called `name`. For a part, only the matching parts are kept, and the item gets
+/// their source object.
 fn called(mut item: Held, name: &str) -> Option<Held> {
     if item.name == name {
         return Some(item);
     }
-    // A virtual host is called like its listener and its domain, which the names of its routes end with.
+    // A virtual host's name is its listener's name plus its domain, and the names of its routes end with that domain.
     let domain = name
         .strip_prefix(&item.name)
         .filter(|rest| rest.starts_with('/') && item.resource_type == "route configuration");

@@ -1,4 +1,4 @@
-//! The verbs, one file each.
+//! The commands, one per file.
 
 pub mod bundle;
 mod cases;
@@ -24,10 +24,10 @@ use crate::exit::Outcome;
 use crate::input::Reader;
 use crate::render::printer::Printer;
 
-/// Runs what was asked for; `program` is how the program calls itself.
+/// Runs the requested command. `program` is the name the program uses for itself.
 ///
 /// # Errors
-/// Why the command gave up.
+/// When the command fails.
 pub fn dispatch(cli: Cli, program: &'static str, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
     let Cli { color: _, help: _, command } = cli;
     match command {

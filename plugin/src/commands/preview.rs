@@ -1,4 +1,4 @@
-//! `analyze` and `diff`: what would come of manifests if they were applied.
+//! `analyze` and `diff`: preview the effect of applying manifests.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -28,10 +28,10 @@ use crate::render::printer::Printer;
 use crate::render::sarif::sarif;
 use crate::render::style::Style;
 
-/// Tells what is wrong with manifests, or what they would break and mend.
+/// Reports what is wrong with manifests, or what they would break and fix.
 ///
 /// # Errors
-/// When nobody can tell: no files, files without an object, an agent that doesn't answer.
+/// When no files are given, they contain no object, or the agent doesn't respond.
 pub fn analyze(asked: &Analyze, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
     let Analyze { against, manifests } = asked;
     let is_compared = against.is_some() || manifests.agent.from.is_some();
@@ -40,16 +40,16 @@ pub fn analyze(asked: &Analyze, reader: &mut Reader<'_>, printer: &mut Printer<'
     tell(manifests, against, draw, reader, printer)
 }
 
-/// Tells what would change.
+/// Reports what would change.
 ///
 /// # Errors
-/// When nobody can tell: no files, files without an object, an agent that doesn't answer.
+/// When no files are given, they contain no object, or the agent doesn't respond.
 pub fn diff(asked: &Diff, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
     let Diff { against, manifests } = asked;
     tell(manifests, Some(against), changes, reader, printer)
 }
 
-/// Prints what would come of `manifests`; to people as `draw` has it.
+/// Prints the preview of `manifests`. `draw` renders the human-readable formats.
 fn tell(
     manifests: &Manifests,
     against: Option<&str>,
@@ -106,23 +106,23 @@ fn tell(
     })
 }
 
-/// The agent that `place` means: the one that is named otherwise, or an archive that takes its place.
+/// The agent to compare against: the one that the flags select, or the archive at `place`.
 fn at(place: &str, agent: &Agent) -> Agent {
     let from = if place == CLUSTER { agent.from.clone() } else { Some(PathBuf::from(place)) };
     Agent { from, ..agent.clone() }
 }
 
-/// What a cluster would take of manifests.
+/// The objects in manifests that a cluster would accept.
 struct Accepted {
     objects: Vec<AnyObject>,
-    /// Where each stands.
+    /// The file location of each object.
     origins: BTreeMap<Identity, String>,
-    /// What is said about the others, and about parts that count for nothing.
+    /// The errors for rejected objects, and the warnings for ignored fields.
     sources: Sources,
 }
 
-/// The objects of `read` as they would be applied: those without a namespace in `namespace`. One that would be refused changes
-/// nothing.
+/// The objects of `read` as they would be applied, with `namespace` as the default namespace. Objects that would be
+/// rejected are left out.
 fn accepted(read: Objects, namespace: Option<&str>) -> Accepted {
     let Objects { found, mut sources } = read;
     let (mut objects, mut origins) = (Vec::new(), BTreeMap::new());
@@ -147,7 +147,7 @@ fn accepted(read: Objects, namespace: Option<&str>) -> Accepted {
     Accepted { objects, origins, sources }
 }
 
-/// `object` in `namespace`, where it has to be in one and names none.
+/// `object` moved to `namespace`, if it is namespaced and has no namespace.
 fn placed(object: &AnyObject, namespace: &str) -> Option<AnyObject> {
     if !object.row().names().namespaced || object.metadata().namespace.is_some() {
         return None;
@@ -158,7 +158,7 @@ fn placed(object: &AnyObject, namespace: &str) -> Option<AnyObject> {
     decode::object(object.row(), &manifest).ok()
 }
 
-/// Has `preview` name the places in files of the objects that stand there.
+/// Adds file locations to the objects in `preview` that come from files.
 fn name_places(preview: &mut Preview, origins: &BTreeMap<Identity, String>) {
     let name = |object: &mut Subject| {
         let identity = (object.kind.clone(), ObjectKey::new(&object.namespace, &object.name));
@@ -169,7 +169,7 @@ fn name_places(preview: &mut Preview, origins: &BTreeMap<Identity, String>) {
     preview.statuses.iter_mut().for_each(|change| name(&mut change.object));
 }
 
-/// A JUnit report: one test case an object, which fails for each new error.
+/// A JUnit report with one test case per object, which fails for each new error.
 fn as_tests(preview: &Preview) -> String {
     let mut results: BTreeMap<String, Vec<String>> =
         preview.objects.iter().map(|applied| (applied.object.to_string(), Vec::new())).collect();

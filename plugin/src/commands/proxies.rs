@@ -14,7 +14,7 @@ use crate::render::proxies::table;
 /// Lists the proxies of one Gateway, or all.
 ///
 /// # Errors
-/// When the question can't be asked: a wrong word, an agent that doesn't answer.
+/// When an argument is invalid, or the agent doesn't respond.
 pub fn run(asked: &Proxies, printer: &mut Printer<'_>) -> Outcome {
     let Proxies { gateway, scope, watch: goes_on, agent, output } = asked;
     let live = Live::new(agent)?;

@@ -21,10 +21,10 @@ use crate::offline;
 use crate::render::printer::Printer;
 use crate::render::status::{beginning, continuation, news, table};
 
-/// Lists the objects that were asked for.
+/// Lists the requested objects.
 ///
 /// # Errors
-/// When the question can't be asked: a wrong word, files that can't be read, an agent that doesn't answer.
+/// When an argument is invalid, files can't be read, or the agent doesn't respond.
 pub fn run(asked: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
     let Status { object, scope, watch: goes_on, files, agent, output } = asked;
     let running = Live::unless(files, agent)?;
@@ -32,7 +32,7 @@ pub fn run(asked: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     let mut filter = filter(object, scope, running.as_ref())?;
     let (namespace, request) = (filter.namespace.clone(), request(&filter, scope));
     let (style, wide) = (printer.style, *output == Format::Wide);
-    // The rows that were printed before all were known.
+    // The rows already printed from the partial response.
     let mut shown: Option<Vec<Row>> = None;
     let (list, offline) = if let Some(running) = &running {
         let meanwhile = |early: StatusList| {
@@ -67,7 +67,7 @@ pub fn run(asked: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         printer.note(&format!("there is no {missing}"));
     }
     let nothing = match (missing.is_empty(), list.hidden.is_empty()) {
-        // What somebody may see is what they are told of.
+        // Objects that are hidden from the user don't affect the exit code.
         (true, _) if !list.items.is_empty() => Exit::Fine,
         (_, false) => Exit::Undetermined,
         (false, true) => Exit::Problem,
@@ -81,7 +81,7 @@ pub(super) fn usage(message: String) -> Failure {
     Failure::new(Exit::Usage, message)
 }
 
-/// What the words and flags let through.
+/// The filter that the arguments and flags describe.
 pub(super) fn filter(words: &[String], scope: &Scope, live: Option<&Live<'_>>) -> Result<Filter, Failure> {
     let mut filter = Filter {
         namespace: scope.namespace_or(live.map(Live::namespace)),
@@ -94,7 +94,7 @@ pub(super) fn filter(words: &[String], scope: &Scope, live: Option<&Live<'_>>) -
     Ok(filter)
 }
 
-/// The same, as the agent is asked.
+/// The API request for `filter`.
 fn request(filter: &Filter, scope: &Scope) -> StatusRequest {
     StatusRequest {
         targets: asked_for(filter),
@@ -104,13 +104,13 @@ fn request(filter: &Filter, scope: &Scope) -> StatusRequest {
     }
 }
 
-/// The objects of an agent that the words and flags let through.
+/// The agent's status rows that match the arguments and flags.
 pub(super) fn objects(words: &[String], scope: &Scope, live: &Live<'_>) -> Result<Vec<Row>, Failure> {
     let request = request(&filter(words, scope, Some(live))?, scope);
     Ok(live.status(StatusRequest { at_once: true, ..request })?.items)
 }
 
-/// The objects that `filter` names, as an agent is asked about them.
+/// The objects that `filter` names, as API targets.
 pub(super) fn asked_for(filter: &Filter) -> Vec<proto::Target> {
     filter.objects.iter().map(|(kind, name)| target(*kind, "", name.as_deref())).collect()
 }
@@ -132,8 +132,8 @@ pub(super) fn missing<'s>(filter: &Filter, seen: impl Iterator<Item = &'s Subjec
     named.collect()
 }
 
-/// How a command ends on an object in this state. Files can't answer for what only an agent knows, so without one (`live`) that
-/// isn't held against them.
+/// The exit code for an object in this state. Files lack the state that only an agent has, so without an agent (`live`)
+/// an unknown state isn't an error.
 pub(super) const fn exit(state: State, live: bool) -> Exit {
     match state {
         State::Broken => Exit::Problem,
@@ -155,7 +155,7 @@ fn print(shown: Option<&[Row]>, list: &StatusList, format: Format, printer: &mut
     }
 }
 
-/// Prints what is otherwise `now` than `before`, if anything is.
+/// Prints what changed between `before` and `now`, if anything.
 fn print_changes(
     before: &StatusList,
     now: &StatusList,

@@ -1,4 +1,4 @@
-//! `trace`: which Route takes a request, and what answers it.
+//! `trace`: which Route matches a request, and what responds to it.
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::explain::facts::Facts;
@@ -19,16 +19,16 @@ use crate::render::junit::junit;
 use crate::render::printer::Printer;
 use crate::render::trace::{case as of_case, trace as as_text};
 
-/// Whom to ask.
+/// Where traces come from.
 enum Source<'a> {
     Files(Box<Offline>),
     Agent(Live<'a>),
 }
 
-/// Follows one request, or each of a file.
+/// Traces one request, or each request in a file.
 ///
 /// # Errors
-/// When the question can't be asked: a wrong word, files that can't be read, an agent that doesn't answer.
+/// When an argument is invalid, files can't be read, or the agent doesn't respond.
 pub fn run(asked: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
     let Trace {
         request,
@@ -114,7 +114,7 @@ pub fn run(asked: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     Ok(exit(if is_well { Exit::Fine } else { Exit::Problem }))
 }
 
-/// `TYPE/NAME`, as no host is called.
+/// Parses `TYPE/NAME`. No host is named like a type, so it can't be a URL.
 fn object(word: &str) -> Option<(Kind, &str)> {
     let (kind, name) = word.split_once('/')?;
     Some((Kind::parse(kind)?, name)).filter(|(_, name)| !name.contains('/'))
@@ -143,7 +143,7 @@ impl Source<'_> {
     }
 }
 
-/// Follows every case, and prints for each its name and what is wrong.
+/// Traces every case, and prints its name and any mismatches.
 fn suite(
     cases: &[Case],
     source: &Source<'_>,
@@ -160,7 +160,7 @@ fn suite(
         match format {
             Format::Table | Format::Wide => printer.data(&of_case(case.title(), &trace, &differences, &style))?,
             Format::Name => printer.data(&name(&trace))?,
-            // They are one document.
+            // The results are printed below, as one document.
             Format::Json | Format::Yaml => {}
         }
         results.push(Checked { name: case.title().to_owned(), differences, trace });
@@ -173,7 +173,7 @@ fn suite(
     Ok(results)
 }
 
-/// The Route that takes the request, as a line; nothing where none does.
+/// The name of the matching Route, as a line. Empty if no Route matches.
 fn name(found: &Report) -> String {
     let route = found.winner().and_then(|route| route.object.as_ref());
     route.map(|route| format!("{}/{}\n", route.kind.to_lowercase(), route.name)).unwrap_or_default()

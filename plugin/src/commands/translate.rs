@@ -1,4 +1,4 @@
-//! `translate`: what manifests become, or what an intermediate representation becomes.
+//! `translate`: translates manifests or an intermediate representation.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,10 +26,10 @@ use crate::input::{Reader, SourceFile};
 use crate::offline::{self, Configuration, Offline};
 use crate::render::printer::Printer;
 
-/// Prints what `-f` becomes.
+/// Prints the translation of `-f`.
 ///
 /// # Errors
-/// When nothing could be made of the files at all.
+/// When the files can't be translated at all.
 pub fn run(asked: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
     let is_file = !matches!(asked.from, From::Bundle(_));
     if asked.files.filename.is_empty() && is_file {
@@ -39,7 +39,7 @@ pub fn run(asked: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>
     match &asked.from {
         From::GatewayApi => {
             let mut read = offline::read(&asked.files, reader, printer)?;
-            // What was read back from a cluster is shown as Envoy Gateway translates it, to be compared with that.
+            // Objects read back from a cluster are translated as Envoy Gateway would, so that the two can be compared.
             read.configuration.settings.strict = !asked.files.as_stored;
             let offline = offline::translate_read(&asked.files, read, reader, printer)?;
             of_objects(asked, &offline, printer)
@@ -56,7 +56,7 @@ pub fn run(asked: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>
     }
 }
 
-/// Objects to whatever is wanted.
+/// Prints the requested outputs of translated objects.
 fn of_objects(asked: &Translate, offline: &Offline, printer: &mut Printer<'_>) -> Outcome {
     let Translate { files: _, from: _, to, only, output } = asked;
     let pipeline::Outcome { resources, config: _, translation, snapshots } = &offline.outcome;
@@ -66,7 +66,7 @@ fn of_objects(asked: &Translate, offline: &Offline, printer: &mut Printer<'_>) -
     }
     let mut document = Map::new();
     if to.contains(&To::Status) {
-        // What isn't asked for isn't told of.
+        // Patch results are only reported if xDS output is requested.
         let mut served = offline.outcome.served();
         served.patched.retain(|_| to.contains(&To::Xds));
         let statuses = object_statuses(resources, &offline.configuration.settings, translation, None, &served);
@@ -100,8 +100,8 @@ fn of_objects(asked: &Translate, offline: &Offline, printer: &mut Printer<'_>) -
     Ok(offline.exit(if problems { Exit::Problem } else { Exit::Fine }))
 }
 
-/// A representation to Envoy resources or Kubernetes objects: a bare one, or the fleets of a document that `--to ir`
-/// printed.
+/// Translates IR to Envoy resources or Kubernetes objects. The input is a bare IR, or the fleets of a document that
+/// `--to ir` printed.
 fn from_ir(asked: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
     let Translate { files, from: _, to, only, output } = asked;
     if to.iter().any(|to| matches!(to, To::Status | To::Ir)) {
@@ -137,7 +137,7 @@ fn from_ir(asked: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>
     Ok(exit)
 }
 
-/// Says which answers of extension servers the resources lack: nobody is asked here.
+/// Warns about the extension server hooks that the resources lack, since no server is called here.
 fn lacking(place: &str, open: &[Arc<Question>], printer: &mut Printer<'_>) {
     for Question { server, hook, about, request: _ } in open.iter().map(AsRef::as_ref) {
         let hook = hook.as_str();
@@ -211,10 +211,10 @@ fn rendered<'a>(
     (Value::Array(objects), all)
 }
 
-/// Representations by IR key, where they have one.
+/// IRs by IR key, if they have one.
 type Representations<T> = BTreeMap<Option<Arc<str>>, T>;
 
-/// The representations in files: those under one of the names, or else the document itself.
+/// The IRs in files: those under one of the fields `names`, or else the document itself.
 fn representations<T: DeserializeOwned + Default>(
     files: &[SourceFile],
     names: [&str; 2],
@@ -226,7 +226,7 @@ fn representations<T: DeserializeOwned + Default>(
     Ok(found)
 }
 
-/// A representation, and the IR key it stands under if it stands under one.
+/// An IR, and its IR key if it has one.
 type Named<T> = (Option<Arc<str>>, T);
 
 fn representations_in<T: DeserializeOwned + Default>(
@@ -253,7 +253,7 @@ fn representations_in<T: DeserializeOwned + Default>(
             (None, Value::Object(_)) => {
                 found.push((None, read(&document).map_err(|error| bad("", &error))?));
             }
-            // A representation without anything in it is written as nothing, or as null.
+            // An empty IR is written as an empty document, or as null.
             (None, Value::Null) => found.push((None, T::default())),
             _ => {
                 let [field, _] = names;
@@ -268,7 +268,7 @@ fn representations_in<T: DeserializeOwned + Default>(
     Ok(found)
 }
 
-/// The resources of a fleet as JSON, by the names scripts know them by.
+/// The resources of a fleet as JSON, under the field names that scripts rely on.
 fn envoy_resources(table: &Table, only: Type) -> Result<Value, Failure> {
     let mut document = Map::new();
     for (name, kind, of) in [

@@ -1,4 +1,4 @@
-//! `version`: of this program, the agent, its Envoys and what the cluster has, and whether they go together.
+//! `version`: the versions of this program, the agent, its Envoys and the cluster, and whether they are compatible.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,24 +23,24 @@ use crate::render::style::{Mark, Style};
 #[serde(rename_all = "camelCase")]
 struct Versions {
     client: &'static str,
-    /// What this program is made for.
+    /// The versions that this program is built for.
     gateway_api: &'static str,
     envoy_gateway: &'static str,
     envoy: &'static str,
     #[serde(flatten)]
     found: Found,
-    /// What doesn't go together.
+    /// The incompatibilities.
     problems: Vec<Problem>,
 }
 
-/// Prints the versions, and what doesn't go together.
+/// Prints the versions and any incompatibilities.
 ///
 /// # Errors
 /// When stdout can't be written.
 pub fn run(asked: &Asked, printer: &mut Printer<'_>) -> Outcome {
     let Asked { client, agent, output } = asked;
     let mut found = Found::default();
-    // Where nobody is meant, nobody is missing.
+    // If no agent or cluster is configured, their absence isn't an error.
     let is_meant =
         || agent.agent.is_some() || agent.from.is_some() || cluster::is_configured(&agent.connection) || runs_here();
     let is_complete = *client || !is_meant() || ask(agent, &mut found, printer);
@@ -66,7 +66,7 @@ pub fn run(asked: &Asked, printer: &mut Printer<'_>) -> Outcome {
     Ok(exit)
 }
 
-/// Asks the agent, and the cluster it is in. Notes who doesn't answer, and says whether everybody did.
+/// Queries the agent and its cluster, printing a note for each query that fails. Returns whether all succeeded.
 fn ask(agent: &Agent, found: &mut Found, printer: &mut Printer<'_>) -> bool {
     let Some(live) = known("agent", Live::new(agent), printer) else { return false };
     let mut is_complete = true;
@@ -92,7 +92,7 @@ fn ask(agent: &Agent, found: &mut Found, printer: &mut Printer<'_>) -> bool {
     is_complete && found.proxies.is_some()
 }
 
-/// The version of the API server, and the definitions where they may be listed.
+/// The version of the API server, and the CRDs if the user may list them.
 fn of_cluster(agent: &Agent) -> Result<(String, Option<BTreeMap<String, Definition>>), Failure> {
     cluster::block_on(async {
         let cluster = Cluster::connect(&agent.connection).await?;
@@ -101,7 +101,7 @@ fn of_cluster(agent: &Agent) -> Result<(String, Option<BTreeMap<String, Definiti
     })
 }
 
-/// The versions that definitions of `group` say they are of.
+/// The versions that the CRDs of `group` declare.
 fn versions_of(
     definitions: &BTreeMap<String, Definition>,
     group: &str,
@@ -111,7 +111,7 @@ fn versions_of(
     of_group.filter_map(|(_, definition)| Some(of(definition)?.trim_start_matches('v').to_owned())).collect()
 }
 
-/// An answer, or a note why there is none.
+/// The value of `answer`, or `None` after printing why it failed.
 fn known<T>(what: &str, answer: Result<T, Failure>, printer: &mut Printer<'_>) -> Option<T> {
     answer.map_err(|failure| printer.note(&format!("{what}: unknown, because {failure}"))).ok()
 }

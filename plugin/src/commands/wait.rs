@@ -1,4 +1,4 @@
-//! `wait`: until objects are as far as they should be, each in the generation it has now.
+//! `wait`: waits until the current generation of each object reaches a given stage.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -23,20 +23,20 @@ use crate::installation::waiting::progress::Running;
 use crate::render::printer::Printer;
 use crate::render::style::Mark;
 
-/// How often the agent is asked.
+/// How often the agent is polled.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// How long something has to be wrong before it counts: several objects of one change arrive one after the other.
+/// How long an error has to persist before it counts, since the objects of one change arrive one after the other.
 const SETTLED: Duration = Duration::from_secs(2);
 
-/// How long an agent on this host may take to translate what was written a moment ago: files have no generation that says it
-/// did.
+/// How long an agent on this host is given to translate files that were just written. Files have no generation to
+/// check.
 const READ: Duration = Duration::from_millis(250);
 
-/// Waits.
+/// Waits for the objects.
 ///
 /// # Errors
-/// When the question can't be asked: a wrong word, an object that isn't there, an agent that doesn't answer.
+/// When an argument is invalid, an object doesn't exist, or the agent doesn't respond.
 pub fn run(asked: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
     let Wait { object, namespace, filename, goal, timeout, agent, output } = asked;
     let live = Live::new(agent)?;
@@ -78,7 +78,7 @@ pub fn run(asked: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
         if standings.iter().all(|standing| *standing == Standing::There) {
             let after = started.elapsed().as_secs_f32();
             running.end(Mark::Yes, &format!("{0} of {0}, after {after:.1} s", standings.len()), printer);
-            // To people the line above says it.
+            // For the table formats, the line above is enough.
             if !matches!(output, Format::Table | Format::Wide) {
                 print(&known, *output, printer)?;
             }
@@ -104,7 +104,7 @@ pub fn run(asked: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
             before = standings;
         }
         std::thread::sleep(PAUSE);
-        // An agent that is being replaced answers again in a moment.
+        // An agent that is being replaced responds again shortly.
         match live.explain(&questions) {
             Ok(reports) => known = reports,
             Err(failure) => running.tell(&failure.to_string(), printer),
@@ -112,18 +112,18 @@ pub fn run(asked: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     }
 }
 
-/// How far one object is.
+/// The progress of one object.
 #[derive(Clone, Debug)]
 enum Standing {
-    /// As far as it should be.
+    /// It has reached the goal.
     There,
-    /// On its way, and in this layer waiting for that.
+    /// Pending in this layer, for this reason.
     Coming(LayerName, String),
-    /// Somebody has to do something.
+    /// Broken until the user changes something.
     Wrong,
 }
 
-/// Two are the same when the object has come no further; what it waits for may say how long.
+/// Equal if the object has made no progress. Ages in the reason are ignored.
 impl PartialEq for Standing {
     fn eq(&self, other: &Self) -> bool {
         match (self, other) {
@@ -144,7 +144,7 @@ fn without_ages(text: &str) -> Vec<&str> {
     words.iter().enumerate().filter(|(index, _)| !is_age(*index)).map(|(_, word)| *word).collect()
 }
 
-/// Reads from `report` how far the object is; `generation` is the one it has now.
+/// Derives the object's progress from `report`. `generation` is its current generation.
 fn standing(report: &Report, kind: Kind, generation: Option<i64>, goal: Goal) -> Standing {
     if let (Some(wanted), seen) = (generation, report.object.generation)
         && seen.is_none_or(|seen| seen < wanted)
@@ -152,7 +152,7 @@ fn standing(report: &Report, kind: Kind, generation: Option<i64>, goal: Goal) ->
         return Standing::Coming(LayerName::Attachment, format!("the agent hasn't seen generation {wanted} yet"));
     }
     let last = match goal {
-        // No proxy is sent anything of a policy or a class by itself.
+        // A policy or a GatewayClass has no xDS resources of its own.
         _ if matches!(kind, Kind::Written(_) | Kind::GatewayClass) => LayerName::Attachment,
         Goal::Accepted => LayerName::Attachment,
         Goal::Programmed => LayerName::Snapshot,
@@ -170,13 +170,13 @@ fn standing(report: &Report, kind: Kind, generation: Option<i64>, goal: Goal) ->
     }
 }
 
-/// Whether what is wrong here goes away by itself, or may.
+/// Whether all errors in this layer may be transient.
 fn passes(layer: &Layer) -> bool {
     let mut errors = layer.findings.iter().filter(|finding| finding.severity == Severity::Error);
     errors.all(|finding| findings::passes(&finding.code))
 }
 
-/// What an object that is there is called.
+/// The word for an object that has reached `goal`.
 const fn word(goal: Goal) -> &'static str {
     match goal {
         Goal::Accepted => "accepted",
@@ -197,7 +197,7 @@ fn how_it_goes(standings: &[Standing], reports: &[Report]) -> String {
     format!("{there} of {}; {}", standings.len(), waiting.unwrap_or_default())
 }
 
-/// The objects in these files that can be waited for. What they say of themselves is no matter here: the cluster has them.
+/// The objects in these files that can be waited for. Only their identity is read: the cluster has the rest.
 fn in_files(files: &[SourceFile], default: &str) -> Result<Vec<Question>, Failure> {
     let mut questions = Vec::new();
     for SourceFile { name, text, path: _ } in files {
@@ -212,7 +212,7 @@ fn in_files(files: &[SourceFile], default: &str) -> Result<Vec<Question>, Failur
                 let group = text(object.get("apiVersion")).unwrap_or_default();
                 let kind = text(object.get("kind")).and_then(|kind| Kind::parse(&kind));
                 let kind = kind.filter(|kind| group.split_once('/').is_some_and(|(group, _)| group == kind.group()));
-                // What others use is there as soon as it is applied.
+                // Objects that are only referenced by others are ready as soon as they are applied.
                 let kind = kind.filter(|kind| !matches!(kind, Kind::Used(_)));
                 if let (Some(kind), Some(name)) = (kind, of("name")) {
                     let namespace = of("namespace").unwrap_or_else(|| default.to_owned());

@@ -1,15 +1,15 @@
-//! `--watch`: the same question again and again.
+//! `--watch`: repeats a query.
 
 use std::time::Duration;
 
 use crate::exit::{Failure, Outcome};
 use crate::render::printer::Printer;
 
-/// The pause between two questions.
+/// The polling interval.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// Has each answer shown beside the one before, beginning with `last`, until nobody reads it any more. An agent that doesn't answer for
-/// a while, since it restarts, is waited for.
+/// Polls `ask` and passes each response to `show` with the previous one, starting with `last`, until stdout is closed.
+/// Keeps retrying while the agent doesn't respond, such as during a restart.
 pub(super) fn watch<T>(
     mut last: T,
     ask: impl Fn() -> Result<T, Failure>,

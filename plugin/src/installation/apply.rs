@@ -1,4 +1,4 @@
-//! Doing it: step by step, each with a line that says how it went.
+//! Applies an installation step by step, printing one status line per step.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
@@ -18,7 +18,7 @@ use crate::installation::waiting::progress::Running;
 use crate::render::printer::Printer;
 use crate::render::style::Mark;
 
-/// What is done.
+/// An installation to apply.
 pub struct Work<'a> {
     /// The cluster.
     pub cluster: &'a Cluster,
@@ -26,13 +26,13 @@ pub struct Work<'a> {
     pub namespace: &'a str,
     /// The objects, in order.
     pub objects: Vec<InstallObject>,
-    /// What was known before.
+    /// The cluster's state beforehand.
     pub facts: &'a Facts,
     /// How long to wait.
     pub timeout: Duration,
 }
 
-/// How many objects became what.
+/// The number of objects per outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
     created: usize,
@@ -80,7 +80,7 @@ impl Tally {
     }
 }
 
-/// What a step did, and how it is told.
+/// The result of a step, and its status line.
 struct Done {
     tally: Tally,
     mark: Mark,
@@ -88,10 +88,10 @@ struct Done {
 }
 
 impl Work<'_> {
-    /// Does everything, and ends when the agent is ready.
+    /// Runs all steps, and returns when the agent is ready.
     ///
     /// # Errors
-    /// With the first thing that couldn't be done.
+    /// At the first step that fails.
     pub async fn run(&self, printer: &mut Printer<'_>) -> Result<Tally, Failure> {
         let deadline = Instant::now() + self.timeout;
         let mut steps: BTreeMap<Step, Vec<&InstallObject>> = BTreeMap::new();
@@ -111,7 +111,7 @@ impl Work<'_> {
                     return Err(failure);
                 }
             }
-            // Only now nobody uses it any more.
+            // Stale objects are in use until the new agent has rolled out.
             if step == Step::Agent {
                 tally.add(self.remove_stale(printer).await?);
             }
@@ -119,7 +119,7 @@ impl Work<'_> {
         Ok(tally)
     }
 
-    /// Removes what an earlier installation made and nobody needs any more.
+    /// Removes the objects of an earlier installation that are no longer needed.
     async fn remove_stale(&self, printer: &mut Printer<'_>) -> Result<Tally, Failure> {
         let mut tally = Tally::default();
         if self.facts.stale.is_empty() {
@@ -171,7 +171,7 @@ impl Work<'_> {
         Ok(tally)
     }
 
-    /// Runs the Job, unless what it makes is there.
+    /// Runs the certificate Job, unless the certificates already exist.
     async fn certificates(
         &self,
         objects: &[&InstallObject],
@@ -185,7 +185,7 @@ impl Work<'_> {
             return Ok(self.certificates_done(tally, "unchanged").await);
         }
         for job in objects {
-            // A Job can't be changed: one that ended is made anew.
+            // Jobs are immutable, so an existing one is deleted and recreated.
             if self.facts.there.contains_key(&key(job)) {
                 live::delete(self.cluster, job.kind, job.namespace.as_deref(), &job.name).await?;
                 self.gone(&key(job), deadline).await?;
@@ -196,7 +196,7 @@ impl Work<'_> {
         Ok(self.certificates_done(tally, "made").await)
     }
 
-    /// What became of the certificates, and how long the agent's is valid if that can be known.
+    /// The result of the certificates step, with the expiry of the agent's certificate if it can be read.
     async fn certificates_done(&self, tally: Tally, words: &str) -> Done {
         let secret = live::get(self.cluster, InstallKind::Secret, Some(self.namespace), NAME).await;
         let encoded =
@@ -217,7 +217,7 @@ impl Work<'_> {
     }
 }
 
-/// How the certificates are told, by how long the agent's is valid.
+/// The status line of the certificates step, given the validity of the agent's certificate.
 fn told(words: &str, validity: Option<Validity>, now: SystemTime) -> (Mark, String) {
     let Some(Validity { day, ends }) = validity else { return (Mark::Yes, words.to_owned()) };
     if SystemTime::UNIX_EPOCH + Duration::from_secs(ends) > now {
@@ -227,8 +227,7 @@ fn told(words: &str, validity: Option<Validity>, now: SystemTime) -> (Mark, Stri
     (Mark::Warning, format!("expired on {day}: {fix}"))
 }
 
-/// Whether a Secret is missing, or somebody who has to know the authority doesn't yet: whoever asks the agent, and a
-/// webhook that is wanted.
+/// Whether a Secret is missing, or the CA isn't published yet to the agent's clients or to a wanted webhook.
 fn certificates_needed(facts: &Facts, webhook_wanted: bool) -> bool {
     let webhook = facts.there.iter().find(|((kind, ..), _)| *kind == InstallKind::MutatingWebhookConfiguration);
     let bundle = webhook.and_then(|(_, webhook)| webhook.pointer("/webhooks/0/clientConfig/caBundle"));

@@ -1,4 +1,4 @@
-//! The backup of a take-over: what was there before, kept in the cluster so that there is a way back.
+//! The backup of the objects that a take-over replaces, stored in the cluster so that they can be restored.
 
 use std::collections::BTreeMap;
 
@@ -14,13 +14,13 @@ use super::objects::{is_ours, key};
 use crate::cluster::Cluster;
 use crate::exit::{Exit, Failure};
 
-/// The Secret with the objects: their environment variables may be nobody's business.
+/// The Secret that holds the backup. It is a Secret because environment variables may be sensitive.
 pub const NAME: &str = "envoy-gateway-before-take-over";
 
 const KEY: &str = "objects.json";
 
-/// The objects that will be replaced, as they are; those that an earlier attempt replaced, as it kept them. Definitions
-/// and the namespace aren't.
+/// The objects to back up: the current version of each one that will be replaced, or the earlier backup of one that a
+/// previous attempt already replaced. CRDs, the namespace, GatewayClasses and Jobs are left out.
 #[must_use]
 pub fn replaced(facts: &Facts, objects: &[InstallObject], earlier: &[InstallObject]) -> Vec<Value> {
     let kept =
@@ -43,10 +43,10 @@ pub fn replaced(facts: &Facts, objects: &[InstallObject], earlier: &[InstallObje
         .collect()
 }
 
-/// Keeps the objects that will be replaced.
+/// Backs up the objects that will be replaced.
 ///
 /// # Errors
-/// When the API server doesn't answer or refuses, or what an earlier attempt kept can't be read.
+/// When the API server doesn't answer or refuses, or an earlier backup can't be read.
 pub async fn keep(cluster: &Cluster, namespace: &str, facts: &Facts, objects: &[InstallObject]) -> Result<(), Failure> {
     let earlier = kept(cluster, namespace).await?;
     let replaced = replaced(facts, objects, earlier.as_deref().unwrap_or_default());
@@ -73,10 +73,10 @@ pub async fn keep(cluster: &Cluster, namespace: &str, facts: &Facts, objects: &[
     }
 }
 
-/// The objects that were kept, if any.
+/// The objects in the backup, if there is one.
 ///
 /// # Errors
-/// When the API server doesn't answer or refuses, or what was kept can't be read.
+/// When the API server doesn't answer or refuses, or the backup can't be read.
 pub async fn kept(cluster: &Cluster, namespace: &str) -> Result<Option<Vec<InstallObject>>, Failure> {
     let found = cluster.ask(&format!("get Secret {NAME}"), api(cluster, namespace).get_opt(NAME)).await?;
     let Some(ByteString(text)) = found.and_then(|secret| secret.data?.remove(KEY)) else { return Ok(None) };
@@ -87,7 +87,7 @@ pub async fn kept(cluster: &Cluster, namespace: &str) -> Result<Option<Vec<Insta
     objects(contents).map(Some).map_err(unreadable)
 }
 
-/// The contents as objects, in the order they are put back: permissions before what needs them.
+/// The contents as objects, in restore order: RBAC before the objects that need it.
 fn objects(contents: Vec<Value>) -> Result<Vec<InstallObject>, String> {
     let mut objects = Vec::new();
     for content in contents {
@@ -107,7 +107,7 @@ fn objects(contents: Vec<Value>) -> Result<Vec<InstallObject>, String> {
     Ok(objects)
 }
 
-/// Forgets what was kept.
+/// Deletes the backup.
 ///
 /// # Errors
 /// When the API server doesn't answer or refuses.

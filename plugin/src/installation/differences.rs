@@ -1,4 +1,5 @@
-//! The objects in the cluster that the agent would not serve as they are served now: looked for before anything is done.
+//! Finds the objects in the cluster that the agent would serve differently than they are served now, before anything is
+//! changed.
 
 use std::collections::BTreeMap;
 
@@ -19,16 +20,16 @@ use crate::offline;
 /// What was found.
 #[derive(Clone, Debug, Default)]
 pub struct Differences {
-    /// What would be closed or left out, by object.
+    /// The objects that would fail closed or be partly ignored.
     pub found: Vec<Difference>,
     /// The kinds (plurals) that may not be listed.
     pub unlisted: Vec<&'static str>,
 }
 
-/// Looks at every object that the agent would read, for one with these `options`.
+/// Checks every object that an agent with these `options` would read.
 ///
 /// # Errors
-/// When the API server can't be asked.
+/// When the API server can't be queried.
 pub async fn gather(cluster: &Cluster, options: &Options) -> Result<Differences, Failure> {
     let mut config = Config::new(&options.config.file);
     config.controller_namespace.clone_from(&options.namespace);
@@ -40,7 +41,7 @@ pub async fn gather(cluster: &Cluster, options: &Options) -> Result<Differences,
             objects.push((kind.row(), value));
         }
     }
-    // Where there is no Gateway nothing is served, and nobody has to read Secrets.
+    // Without a Gateway nothing is served, so there is no need to read Secrets.
     let gateways = differences.listed(cluster, ObjectKind::Gateway).await?;
     if !gateways.is_empty() {
         objects.extend(gateways.into_iter().map(|value| (ObjectKind::Gateway, value)));
@@ -51,17 +52,17 @@ pub async fn gather(cluster: &Cluster, options: &Options) -> Result<Differences,
             let listed = differences.listed(cluster, kind).await?;
             objects.extend(listed.into_iter().map(|value| (kind, value)));
         }
-        // What can't be seen would look as if it weren't there.
+        // Objects that can't be listed would look as if they were missing.
         if differences.unlisted.is_empty() {
             differences.add(translated(&objects, &config));
         }
     }
-    // What is closed comes first.
+    // Objects that fail closed come first.
     differences.found.sort_by(|a, b| (!a.closes, &a.object).cmp(&(!b.closes, &b.object)));
     Ok(differences)
 }
 
-/// What translation makes of objects that somebody serves now.
+/// Translates the objects, and compares the result with their current statuses.
 fn translated(objects: &[(ObjectKind, Value)], config: &Config) -> Vec<Difference> {
     let mut resources = Resources::default();
     let mut before = BTreeMap::new();
@@ -77,7 +78,7 @@ fn translated(objects: &[(ObjectKind, Value)], config: &Config) -> Vec<Differenc
 }
 
 impl Differences {
-    /// Adds what isn't known yet of these objects.
+    /// Adds the differences of objects that have none yet.
     fn add(&mut self, more: Vec<Difference>) {
         let known = self.found.len();
         for difference in more {
@@ -87,7 +88,7 @@ impl Differences {
         }
     }
 
-    /// The objects of a kind; none where they may not be listed, which is noted.
+    /// Lists the objects of a kind. If that is forbidden, records the kind and returns none.
     async fn listed(&mut self, cluster: &Cluster, kind: ObjectKind) -> Result<Vec<Value>, Failure> {
         let objects = readable(objects(cluster, kind, "").await)?;
         if objects.is_none() {

@@ -1,4 +1,4 @@
-//! The objects of an installation as documents, and in lists of lines.
+//! Prints the objects of an installation, as manifests or as a table.
 
 use std::fmt::Write as _;
 
@@ -35,14 +35,14 @@ pub fn print(objects: &[InstallObject], format: Document, printer: &mut Printer<
     }
 }
 
-/// One line an object: what it is, where, and what becomes of it.
+/// An object's table row: its kind, namespace and name, and what happens to it.
 #[must_use]
 pub fn line((kind, namespace, name): &Key, becomes: &str) -> String {
     let place = namespace.as_deref().unwrap_or("-");
     format!("{:32} {place:24} {name:56} {becomes}", kind.kind()).trim_end().to_owned()
 }
 
-/// What changes in an object, a line each.
+/// Prints the changes to an object, one per line.
 pub fn changes(title: &str, changes: &[Change], printer: &mut Printer<'_>) {
     const MOST: usize = 12;
     printer.note(&format!("  {title}"));
@@ -65,7 +65,7 @@ pub fn changes(title: &str, changes: &[Change], printer: &mut Printer<'_>) {
     }
 }
 
-/// The head of a list of such lines.
+/// The table's header.
 #[must_use]
 pub fn heading() -> String {
     format!("{:32} {:24} {:56} {}", "KIND", "NAMESPACE", "NAME", "").trim_end().to_owned()

@@ -16,10 +16,10 @@ use crate::args::installation::install::Channel;
 use crate::exit::{Exit, Failure};
 use crate::input::{Reader, SourceFile};
 
-/// The version that is installed where nothing else is said.
+/// The version that is installed by default.
 pub const VERSION: &str = "v1.6.1";
 
-/// The most bytes of a release: it has 1 MiB.
+/// The maximum download size, in bytes. A release is about 1 MiB.
 const LIMIT: usize = 32 << 20;
 
 /// Where the definitions come from.
@@ -35,7 +35,7 @@ pub enum Source {
     File(String),
 }
 
-/// The definitions, as far as they are known yet.
+/// The Gateway API CRDs, which may not be downloaded yet.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Bundle {
     /// Where they come from.
@@ -45,7 +45,7 @@ pub struct Bundle {
 }
 
 impl Source {
-    /// What a flag means.
+    /// Parses `--gateway-api-crds`.
     #[must_use]
     pub fn of(flag: Option<&str>, channel: Channel) -> Self {
         match flag {
@@ -58,10 +58,10 @@ impl Source {
 }
 
 impl Bundle {
-    /// What is known without the network.
+    /// Creates the bundle without using the network. A file source is read now.
     ///
     /// # Errors
-    /// When the file can't be read or holds something else.
+    /// When the file can't be read or holds other objects.
     pub fn new(source: Source, reader: &mut Reader<'_>) -> Result<Self, Failure> {
         let objects = match &source {
             Source::File(path) => {
@@ -86,7 +86,7 @@ impl Bundle {
         format!("https://github.com/kubernetes-sigs/gateway-api/releases/download/{VERSION}/{channel}-install.yaml")
     }
 
-    /// The address they come from over the network.
+    /// The URL to download them from, if any.
     #[must_use]
     pub fn url(&self) -> Option<String> {
         match &self.source {
@@ -96,7 +96,7 @@ impl Bundle {
         }
     }
 
-    /// Whether they are applied: what is there is kept unless the user names something.
+    /// Whether they are applied. Installed CRDs (`there`) are kept unless the user names a file or URL.
     #[must_use]
     pub fn applied(&self, there: bool) -> bool {
         match self.source {
@@ -106,17 +106,17 @@ impl Bundle {
         }
     }
 
-    /// Gets them over the network if that is where they are.
+    /// Downloads them, if the source is a release or a URL.
     ///
     /// # Errors
-    /// When they can't be had, or are something else.
+    /// When the download fails, or holds other objects.
     pub async fn fetched(mut self) -> Result<Self, Failure> {
         let Some(url) = self.url() else { return Ok(self) };
         self.objects = objects_in(&SourceFile { text: fetch(&url).await?, name: url, path: None })?;
         Ok(self)
     }
 
-    /// How messages call them.
+    /// Their description in messages.
     #[must_use]
     pub fn words(&self) -> String {
         match &self.source {
@@ -159,7 +159,7 @@ impl Bundle {
         }
     }
 
-    /// What the definitions are annotated with.
+    /// The value of an annotation on the CRDs.
     fn annotation(&self, name: &str) -> Option<&str> {
         self.definitions().find_map(|object| object.content.get("metadata")?.get("annotations")?.get(name)?.as_str())
     }
@@ -202,7 +202,7 @@ fn objects_in(file: &SourceFile) -> Result<Vec<InstallObject>, Failure> {
         }
         objects.push(InstallObject::new(Step::Definitions, kind, content).labelled(MANAGED_BY, MANAGER));
     }
-    // The policy forbids an experimental channel over a standard one: it comes after what it judges.
+    // The admission policy forbids experimental CRDs over standard ones, so it is applied after the CRDs.
     objects.sort_by_key(|object| object.kind != InstallKind::CustomResourceDefinition);
     if objects.is_empty() {
         return Err(bad("there is nothing in it".to_owned()));
@@ -210,7 +210,7 @@ fn objects_in(file: &SourceFile) -> Result<Vec<InstallObject>, Failure> {
     Ok(objects)
 }
 
-/// The text at `url`, through a few redirections.
+/// Downloads the text at `url`, following a few redirects.
 async fn fetch(url: &str) -> Result<String, Failure> {
     const REDIRECTIONS: usize = 5;
     let failed = |why: String| {

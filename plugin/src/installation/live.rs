@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::cluster::Cluster;
 use crate::exit::Failure;
 
-/// The most questions that are asked at once.
+/// The maximum number of concurrent requests.
 pub(super) const AT_ONCE: usize = 16;
 
 /// The objects of one kind, in a namespace or of the whole cluster.
@@ -71,7 +71,7 @@ pub async fn objects(cluster: &Cluster, kind: ObjectKind, namespace: &str) -> Re
     Ok(Vec::new())
 }
 
-/// One object of such a kind, in the version we write, if it is there.
+/// One object of a kind the gateway reads, in the version we write, if it exists.
 ///
 /// # Errors
 /// When the API server doesn't answer or refuses.
@@ -88,10 +88,10 @@ fn resource(kind: ObjectKind, version: &str) -> ApiResource {
     ApiResource { group, version, api_version, kind: kind.to_owned(), plural: plural.to_owned() }
 }
 
-/// What may not be read is no reason to give up: the check of rights says so.
+/// Turns a forbidden read into `None`. The permissions check reports it instead.
 ///
 /// # Errors
-/// When it can't be read for another reason.
+/// When the read fails for another reason.
 pub fn readable<T>(answer: Result<T, Failure>) -> Result<Option<T>, Failure> {
     match answer {
         Ok(answer) => Ok(Some(answer)),
@@ -100,7 +100,7 @@ pub fn readable<T>(answer: Result<T, Failure>) -> Result<Option<T>, Failure> {
     }
 }
 
-/// An answer, unless there is nothing to answer about: no such object or, in words that aren't a Status, no such kind.
+/// Turns a 404 into `None`: either the object doesn't exist or, if the body isn't a Status, the kind doesn't.
 pub(super) async fn if_there<T>(
     answer: impl Future<Output = Result<T, kube::Error>>,
 ) -> Result<Option<T>, kube::Error> {
@@ -111,7 +111,7 @@ pub(super) async fn if_there<T>(
     }
 }
 
-/// One object of a type of Kubernetes itself. It comes as a tree, so that these types have one reader.
+/// One object of a built-in Kubernetes type. It is fetched as untyped JSON, so that these types share one deserializer.
 ///
 /// # Errors
 /// When the API server doesn't answer or refuses, or the object can't be read.
@@ -141,18 +141,18 @@ fn typed<T: DeserializeOwned>(object: &DynamicObject) -> Result<T, kube::Error> 
     read(&document(object)).map_err(|misfit| kube::Error::SerdeError(serde_json::Error::custom(misfit)))
 }
 
-/// What became of an object that was applied.
+/// The outcome of applying an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Applied {
     /// It is new.
     Created,
-    /// It is different now.
+    /// It was changed.
     Changed,
-    /// It was so already.
+    /// It was already up to date.
     Unchanged,
 }
 
-/// Applies an object; `before` is what was there. With `dry` the API server only says what would become of it.
+/// Applies an object with server-side apply. `before` is its previous live version, and `dry` makes it a dry run.
 ///
 /// # Errors
 /// When the API server doesn't answer or refuses.
@@ -175,7 +175,7 @@ pub async fn apply(
     Ok((applied, after))
 }
 
-/// Puts an object back as it was, whatever became of it since.
+/// Restores an object, overwriting any later changes.
 ///
 /// # Errors
 /// When the API server doesn't answer or refuses.
@@ -198,7 +198,7 @@ pub async fn put_back(cluster: &Cluster, object: &InstallObject) -> Result<(), F
                 None => api.create(&params, &content).await,
             };
             match written {
-                // Others, such as who counts its pods, write it at the same time.
+                // Retry on a conflict with another writer, such as the controller that updates its status.
                 Err(kube::Error::Api(status)) if status.code == 409 && tries.next().is_some() => {}
                 other => return other.map(drop),
             }
@@ -207,10 +207,10 @@ pub async fn put_back(cluster: &Cluster, object: &InstallObject) -> Result<(), F
     cluster.ask(&what, put).await
 }
 
-/// How often a write is tried again when others write at the same time.
+/// How often a write is retried after a conflict.
 const TRIES: usize = 10;
 
-/// Deletes an object, what it owns after it. Says whether it was there.
+/// Deletes an object, and its dependents in the background. Returns whether it existed.
 ///
 /// # Errors
 /// When the API server doesn't answer or refuses.

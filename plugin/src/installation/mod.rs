@@ -1,4 +1,4 @@
-//! Installing: what is asked for, what the cluster is like, what speaks against it, and doing it step by step.
+//! Installation: the requested options, the cluster's state, the preflight checks, and the steps that apply it.
 
 pub mod apply;
 pub mod backup;

@@ -1,10 +1,10 @@
-//! The objects of an installation: their kinds, what tells one from the other, and the label that says who made them.
+//! The objects of an installation: their kinds, their keys, and the label that marks them as ours.
 
 use gateway_shared::install::{InstallKind, InstallObject, MANAGED_BY, MANAGER};
 use serde_json::Value;
 
-/// The kinds that are made beside definitions, classes and the namespace, in the order they go: first what calls the
-/// agent, then the agent, so that nobody writes any more, then the rest.
+/// The kinds that are created besides CRDs, GatewayClasses and the namespace, in deletion order: the webhook that calls
+/// the agent, then the agent, so that it stops writing, then the rest.
 pub const KINDS: &[InstallKind] = &[
     InstallKind::MutatingWebhookConfiguration,
     InstallKind::Deployment,
@@ -19,7 +19,7 @@ pub const KINDS: &[InstallKind] = &[
     InstallKind::ConfigMap,
 ];
 
-/// The kinds proxies are made of, in the order they go.
+/// The kinds that make up proxies, in deletion order.
 pub const FLEET_KINDS: &[InstallKind] = &[
     InstallKind::PodDisruptionBudget,
     InstallKind::HorizontalPodAutoscaler,

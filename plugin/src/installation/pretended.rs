@@ -1,5 +1,4 @@
-//! An API server for tests: it has some objects, finds them by kind, place, name and labels, and notes what else is
-//! asked of it.
+//! A fake API server for tests. It serves objects by kind, namespace, name and labels, and records all other requests.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -11,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 
-/// What was asked but to read: `DELETE /api/v1/namespaces/gw`.
+/// The requests other than reads, such as `DELETE /api/v1/namespaces/gw`.
 pub(crate) type Asked = Arc<Mutex<Vec<String>>>;
 
 /// A cluster with these objects.

@@ -1,4 +1,4 @@
-//! What an uninstallation removes and what it keeps: decided here, from what was found.
+//! Decides what `uninstall` removes and what it keeps, from what was found in the cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use super::backup;
 use super::facts::{EXTENSIONS, GATEWAY_API, GATEWAY_API_TRIED};
 use super::objects::Key;
 
-/// What keeps a class from being deleted while a Gateway uses it.
+/// The finalizer that blocks deleting a GatewayClass while a Gateway uses it.
 pub const FINALIZER: &str = "gateway-exists-finalizer.gateway.networking.k8s.io";
 
 /// The Lease of the leader.
@@ -23,7 +23,7 @@ pub struct Found {
     pub ours: Vec<Key>,
     /// Objects of proxies.
     pub fleets: Vec<Key>,
-    /// Classes that answer to our name: their names, and whether we made them.
+    /// The GatewayClasses of this control plane: their names, and whether we created them.
     pub classes: Vec<(String, bool)>,
     /// The classes that carry our finalizer.
     pub held: BTreeSet<String>,
@@ -31,13 +31,13 @@ pub struct Found {
     pub definitions: Vec<(Key, bool)>,
     /// The namespace carries our label.
     pub namespace_ours: bool,
-    /// The Secrets and the rest that the agent and its Job made.
+    /// The Secrets and other objects that the agent and its Job created.
     pub made: Vec<Key>,
     /// The namespaces of other control planes.
     pub neighbours: Vec<String>,
 }
 
-/// What is wanted gone beside the agent.
+/// What to remove besides the agent.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Wish {
     /// Proxies.
@@ -46,25 +46,25 @@ pub struct Wish {
     pub crds: bool,
 }
 
-/// What is done.
+/// The removal plan.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Removal {
-    /// The objects that go, in order; the agent first.
+    /// The objects to delete, in order; the agent first.
     pub agent: Vec<Key>,
     /// Then proxies.
     pub fleets: Vec<Key>,
     /// Then definitions and classes.
     pub definitions: Vec<Key>,
-    /// Classes that are only let go.
+    /// The GatewayClasses to remove our finalizer from.
     pub released: Vec<String>,
-    /// Then the namespace, if nothing of others is in it.
+    /// Then the namespace, if it holds no foreign objects.
     pub namespace: bool,
-    /// What stays, in words.
+    /// Descriptions of what is kept.
     pub kept: Vec<String>,
 }
 
 impl Removal {
-    /// What goes and what stays.
+    /// Decides what is removed and what is kept.
     #[must_use]
     pub fn of(found: &Found, wish: Wish) -> Self {
         let Found { namespace, ours, fleets, classes, held, definitions, namespace_ours, made, neighbours } = found;
@@ -83,7 +83,7 @@ impl Removal {
             removal.agent.extend(made.iter().cloned());
         }
         for (name, made_by_us) in classes {
-            // With its class, the garbage collector would take the proxies.
+            // Deleting the GatewayClass would garbage-collect its proxies.
             if *made_by_us && !fleets_stay || crds {
                 removal.definitions.push((InstallKind::GatewayClass, None, name.clone()));
             } else {
@@ -125,7 +125,7 @@ impl Removal {
         agent.is_empty() && fleets.is_empty() && definitions.is_empty() && released.is_empty() && !namespace
     }
 
-    /// How many objects of which kinds go.
+    /// How many objects of each kind are removed.
     #[must_use]
     pub fn summary(&self) -> String {
         let mut counts: BTreeMap<InstallKind, usize> = BTreeMap::new();
@@ -153,7 +153,7 @@ pub fn is_definition(name: &str) -> bool {
         .any(|group| name.strip_suffix(group).is_some_and(|rest| rest.ends_with('.')))
 }
 
-/// What agent and Job make beside what is installed, and keep for themselves.
+/// The objects that the agent and its Job create for their own use, beyond the installed ones.
 #[must_use]
 pub fn made(namespace: &str) -> Vec<Key> {
     let of = |kind, name: &str| (kind, Some(namespace.to_owned()), name.to_owned());

@@ -1,4 +1,4 @@
-//! What is asked for: flags, files, and what an earlier installation remembers, made into options.
+//! Merges flags, files and the values saved by an earlier installation into the installation options.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ use crate::exit::{Exit, Failure};
 use crate::input::Reader;
 use crate::render::printer::Printer;
 
-/// What flags and files say, the flags on top.
+/// The settings from flags and files. Flags take precedence.
 pub struct Asked {
     /// The values.
     pub values: Values,
@@ -31,7 +31,7 @@ pub struct Asked {
 /// Reads the files that `settings` name.
 ///
 /// # Errors
-/// When a file can't be read or says what can't be understood.
+/// When a file can't be read or is invalid.
 pub fn read(settings: &Settings, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Result<Asked, Failure> {
     let config = match &settings.config {
         Some(path) => {
@@ -59,7 +59,7 @@ fn told(findings: &[impl ToString]) -> Failure {
     Failure::new(Exit::BadInput, format!("the configuration can't be used:\n  {}", lines.join("\n  ")))
 }
 
-/// What the flags say.
+/// The values that the flags set.
 fn flags(settings: &Settings) -> Values {
     let amounts = |list: &[(String, String)]| {
         let amounts = list.iter().map(|(resource, amount)| (resource.clone(), Quantity(amount.clone())));
@@ -88,22 +88,22 @@ fn flags(settings: &Settings) -> Values {
     }
 }
 
-/// What of an earlier installation, ours or Envoy Gateway's, counts for the next.
+/// The settings of an earlier installation, ours or Envoy Gateway's, that carry over to the next.
 #[derive(Clone, Debug, Default)]
 pub struct Earlier {
-    /// The instance label its Deployment finds its pods by.
+    /// The instance label in its Deployment's selector.
     pub instance: Option<String>,
     /// The values it was installed with.
     pub values: Values,
     /// Its configuration file.
     pub config: Option<String>,
-    /// An autoscaler says how many agents there are.
+    /// An autoscaler manages the number of agents.
     pub autoscaled: bool,
 }
 
 impl Earlier {
-    /// Reads the live Deployment and ConfigMap. A remembered value that can't be read counts as none. Of a Deployment
-    /// that isn't ours counts what it says itself.
+    /// Reads the live Deployment and ConfigMap. Saved values that can't be parsed are ignored. For a Deployment that
+    /// isn't ours, the values come from its spec.
     #[must_use]
     pub fn of(deployment: Option<&Value>, config_map: Option<&Value>) -> Self {
         let text = |of: Option<&Value>, path: &[&str]| {
@@ -122,7 +122,7 @@ impl Earlier {
         }
     }
 
-    /// The same, with how many agents there are left to an autoscaler of them, if one is among `autoscalers`.
+    /// Leaves the replica count to the autoscaler, if one of `autoscalers` targets the agent's Deployment.
     #[must_use]
     pub fn scaled_by(mut self, autoscalers: &[Value], namespace: &str) -> Self {
         self.autoscaled = autoscalers.iter().any(|autoscaler| {
@@ -137,15 +137,15 @@ impl Earlier {
         self
     }
 
-    /// Its configuration as far as it can be understood.
+    /// Its configuration, or the default if that is missing or invalid.
     #[must_use]
     pub fn config_file(&self) -> ConfigFile {
         let text = self.config.as_deref();
         text.and_then(|text| ConfigFile::read("", text).ok()).unwrap_or_default()
     }
 
-    /// The instance label of its objects, or of those that would be made in `namespace`: names that are of the whole
-    /// cluster carry it, so it differs between namespaces.
+    /// The instance label of its objects, or of those that would be created in `namespace`. Cluster-scoped names
+    /// include it, so it differs between namespaces.
     #[must_use]
     pub fn instance_in(&self, namespace: &str) -> String {
         let other = if namespace == DEFAULT_CONTROLLER_NAMESPACE { DEFAULT_INSTANCE } else { namespace };
@@ -153,7 +153,8 @@ impl Earlier {
     }
 }
 
-/// What an Envoy Gateway's Deployment says that we say too: it was set for a reason. Its image isn't ours.
+/// The values to carry over from an Envoy Gateway Deployment, since they were set for a reason. Its image isn't carried
+/// over.
 fn values_of_others(deployment: &Value) -> Values {
     let Ok(Deployment { spec: Some(spec), .. }) = reading::read(deployment) else {
         return Values::default();
@@ -170,10 +171,10 @@ fn values_of_others(deployment: &Value) -> Values {
     }
 }
 
-/// The options: what is asked for, on top of what was before.
+/// The options: the requested settings merged over the earlier ones.
 ///
 /// # Errors
-/// With everything that can't be installed so.
+/// When the options are invalid. The error lists every fault.
 pub fn options(namespace: &str, asked: Asked, earlier: Earlier) -> Result<Options, Failure> {
     let Asked { values, config } = asked;
     let instance = earlier.instance_in(namespace);

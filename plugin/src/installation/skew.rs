@@ -1,4 +1,4 @@
-//! Which versions there are of program, agent, Envoys and definitions, and what of them doesn't go together.
+//! Version skew between this program, the agent, the Envoys and the CRDs.
 
 use std::collections::BTreeSet;
 
@@ -12,11 +12,11 @@ use crate::installation::checks::version::{Version, version};
 use crate::installation::facts::EXTENSIONS;
 use crate::installation::gateway_api;
 
-/// Something that doesn't go together with the rest.
+/// A version incompatibility.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Problem {
-    /// Whether it works nevertheless, but for what the older one doesn't know.
+    /// Whether it still works, apart from features that the older version lacks.
     pub works: bool,
     /// What it is, and what to do.
     pub message: String,
@@ -28,31 +28,31 @@ impl Problem {
     }
 }
 
-/// What could be found out; what isn't known is absent.
+/// The versions that were found. Unknown ones are absent.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Found {
     /// The version of the agent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent: Option<String>,
-    /// The version of the agent's answers.
+    /// The agent's API version.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent_api: Option<String>,
-    /// Those of the Envoys that are connected.
+    /// The versions of the connected Envoys.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxies: Option<BTreeSet<String>>,
-    /// That of the API server.
+    /// The version of the API server.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kubernetes: Option<String>,
-    /// Those of the Gateway API's definitions.
+    /// The versions of the Gateway API CRDs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub installed_gateway_api: Option<BTreeSet<String>>,
-    /// Those of our own definitions.
+    /// The versions of our own CRDs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub definitions: Option<BTreeSet<String>>,
 }
 
-/// What doesn't go together with the version `client` of this program. Patches of one release do.
+/// The incompatibilities with `client`, this program's version. Patch versions of one release are compatible.
 #[must_use]
 pub fn problems(client: &str, found: &Found) -> Vec<Problem> {
     let Found { agent, agent_api, proxies, kubernetes, installed_gateway_api, definitions } = found;
@@ -98,7 +98,7 @@ pub fn problems(client: &str, found: &Found) -> Vec<Problem> {
     problems
 }
 
-/// The release a version is of: `1.9` of `1.9.3`.
+/// The major and minor version: `1.9` for `1.9.3`.
 fn release(text: &str) -> Option<(u64, u64)> {
     version(text).map(|Version(major, minor, ..)| (major, minor))
 }

@@ -1,13 +1,13 @@
-//! Questions: asked on a terminal, never of a script.
+//! Confirmation prompts, which are only shown on a terminal.
 
 use std::io::{IsTerminal, stderr, stdin};
 
 use crate::exit::{Exit, Failure};
 
-/// Asks whether to go on. `yes` is the answer given beforehand.
+/// Asks whether to continue. `yes` skips the prompt.
 ///
 /// # Errors
-/// When there is nobody to ask.
+/// When there is no terminal to prompt on.
 pub fn go_on(question: &str, yes: bool, otherwise: bool) -> Result<bool, Failure> {
     if yes {
         return Ok(true);

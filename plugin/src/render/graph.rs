@@ -1,4 +1,4 @@
-//! What hangs on what: indented for a terminal, or in the languages of Graphviz and Mermaid.
+//! Renders the dependency graph: as an indented tree for a terminal, or for Graphviz and Mermaid.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,8 @@ use super::status::mark;
 use super::style::Style;
 use super::table::{state, table};
 
-/// The graph as a tree. What hangs on several is shown below the first, and named below the others.
+/// The graph as a tree. A node with several parents is shown in full below the first, and only by name below the
+/// others.
 #[must_use]
 pub fn tree(graph: &Graph, style: &Style) -> String {
     if graph.nodes.is_empty() {
@@ -35,13 +36,13 @@ pub fn tree(graph: &Graph, style: &Style) -> String {
 struct Tree<'g> {
     below: BTreeMap<&'g str, Vec<&'g Node>>,
     seen: BTreeSet<&'g str>,
-    /// Each line, and the node whose state stands beside it.
+    /// Each line, and the node whose state is shown beside it.
     lines: Vec<(String, Option<&'g Node>)>,
     unicode: bool,
 }
 
 impl<'g> Tree<'g> {
-    /// Adds a node whose line begins with `first`, and what hangs on it with lines that begin with `others`.
+    /// Adds a node with the line prefix `first`, and its children with the prefix `others`.
     fn add(&mut self, node: &'g Node, first: &str, others: &str) {
         let is_new = self.seen.insert(&node.id);
         self.lines.push((format!("{first}{}", called(node)), is_new.then_some(node)));
@@ -82,7 +83,7 @@ fn below(graph: &Graph) -> BTreeMap<&str, Vec<&Node>> {
     below
 }
 
-/// The colours of states, for what others draw: line and text.
+/// The colour of a state in Graphviz and Mermaid output.
 const fn color(state: State) -> &'static str {
     match state {
         State::Broken => "#c4241c",
@@ -92,7 +93,7 @@ const fn color(state: State) -> &'static str {
     }
 }
 
-/// What a node says, line by line.
+/// The lines of a node's label.
 fn says(node: &Node) -> Vec<String> {
     let state = format!("{} {}", node.state.sign(), node.state.word(node.layer));
     let is_fine = matches!(node.state, State::Serving | State::Valid) && node.stands_for.is_none();
@@ -126,7 +127,7 @@ pub fn dot(graph: &Graph) -> String {
 /// The graph as a Mermaid flowchart.
 #[must_use]
 pub fn mermaid(graph: &Graph) -> String {
-    // What isn't a plain character may mean something to Mermaid, or to the page it is shown on.
+    // Escape special characters, which Mermaid or the embedding page might interpret.
     let escape = |text: &str| -> String {
         let plain = |c: char| c.is_alphanumeric() || " /.,:-_()✗‼?✓·…".contains(c);
         text.chars().map(|c| if plain(c) { c.to_string() } else { format!("#{};", u32::from(c)) }).collect()

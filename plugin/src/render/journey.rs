@@ -1,4 +1,4 @@
-//! How changes travelled, for people: a small timeline for each.
+//! Renders how changes propagated, as a small timeline per change.
 
 use gateway_shared::api::kubernetes::metadata::Timestamp;
 use gateway_shared::trace::journey::{Journey, Reached, Step, Travelled};

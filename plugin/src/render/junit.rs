@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-/// A report: one test case a result, with what is wrong.
+/// A report with one test case per result, and its failure messages.
 #[must_use]
 pub fn junit<'r>(suite: &str, results: impl IntoIterator<Item = (&'r str, &'r [String])>) -> String {
     let results: Vec<(&str, &[String])> = results.into_iter().collect();
@@ -23,7 +23,7 @@ pub fn junit<'r>(suite: &str, results: impl IntoIterator<Item = (&'r str, &'r [S
     text + "</testsuite>\n"
 }
 
-/// Text as XML takes it: it has no form for most control characters.
+/// Escapes text for XML, dropping the control characters that XML can't represent.
 fn escaped(text: &str) -> String {
     let known = |sign: &char| !sign.is_control() || matches!(sign, '\n' | '\t');
     let text: String = text.chars().filter(known).collect();

@@ -1,4 +1,4 @@
-//! How answers look: one printer for all output, the symbols, and each view.
+//! Output rendering: one printer for all output, the symbols, and each view.
 
 pub mod graph;
 pub mod inspect;

@@ -1,4 +1,4 @@
-//! What would come of manifests, for people: findings as a table, changes as a text.
+//! Renders a preview of manifests: findings as a table, changes as text.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,9 @@ use super::style::{Mark, Style, Tone};
 use super::table::{state as state_cell, table as rows};
 use super::text::wrap;
 
-/// Every finding that counts, with its place and what mends it, and a line that sums them up; with `wide` as a table. Only where
-/// manifests are `compared` with what is there it is worth saying what is new, and what is as before needs no words.
+/// Every unsuppressed finding with its location and fix, and a summary line; with `wide` as a table. Findings are only
+/// labelled as new when the manifests are `compared` with existing objects, and unchanged ones are only listed in the
+/// table.
 #[must_use]
 pub fn findings(preview: &Preview, compared: bool, style: &Style, wide: bool) -> String {
     let counting = preview.findings.iter().filter(|judged| judged.suppressed.is_none());
@@ -30,7 +31,7 @@ pub fn findings(preview: &Preview, compared: bool, style: &Style, wide: bool) ->
     text + &sum(preview, compared, style)
 }
 
-/// A finding with its place, and what mends it.
+/// A finding with its location and its fix.
 fn block(judged: &Judged, compared: bool, page: &mut Page<'_>) {
     let Judged { state, suppressed: _, finding } = judged;
     let (mark, word) = sign(*state, finding.severity, compared);
@@ -79,7 +80,7 @@ fn sum(preview: &Preview, compared: bool, style: &Style) -> String {
         if by.is_some() {
             *suppressed.entry(&finding.code).or_default() += 1;
         } else {
-            // Whether it is an error matters only where all are new.
+            // Severities are only counted separately when nothing is compared.
             let severity = if compared { Severity::Error } else { finding.severity };
             *counts.entry((*state, severity)).or_default() += 1;
         }
@@ -109,7 +110,7 @@ fn objects(number: usize) -> String {
 /// How many changes of one kind are shown on a terminal; `-o wide` shows all.
 const SHOWN: usize = 12;
 
-/// Everything that would change, what people notice first.
+/// Everything that would change, the most noticeable first.
 #[must_use]
 pub fn changes(preview: &Preview, style: &Style, wide: bool) -> String {
     let Preview { objects, findings, statuses, resources, requests, untried, .. } = preview;
@@ -138,7 +139,7 @@ pub fn changes(preview: &Preview, style: &Style, wide: bool) -> String {
     page.text + &style.paint(Tone::Strong, &(rest + &suppressed)) + "\n"
 }
 
-/// A text that grows.
+/// A text buffer.
 struct Page<'s> {
     text: String,
     style: &'s Style,
@@ -146,7 +147,7 @@ struct Page<'s> {
 }
 
 impl Page<'_> {
-    /// A heading and what is below it; nothing where that is nothing.
+    /// Adds a heading and its items; nothing if there are no items.
     fn section<T>(&mut self, title: &str, items: &[&T], draw: impl Fn(&T, &mut Self)) {
         if items.is_empty() {
             return;
@@ -161,7 +162,7 @@ impl Page<'_> {
         self.text.push('\n');
     }
 
-    /// `said` behind so many spaces, wrapped.
+    /// Adds `said`, indented by `indent` spaces and wrapped.
     fn line(&mut self, indent: usize, said: &str) {
         let said = if self.style.unicode { said.to_owned() } else { said.replace('→', "->") };
         let width = if self.wide { usize::MAX } else { self.style.width.saturating_sub(indent + 4) };

@@ -25,29 +25,29 @@ impl<'a> Printer<'a> {
         Self { out, err, style }
     }
 
-    /// Text on stdout, as it is.
+    /// Prints text to stdout, unchanged.
     ///
     /// # Errors
-    /// When stdout can't be written, or its reader has gone.
+    /// When stdout can't be written, or is closed.
     pub fn data(&mut self, text: &str) -> Result<(), Failure> {
         self.out.write_all(text.as_bytes())?;
         Ok(self.out.flush()?)
     }
 
-    /// Objects on stdout as `-o name` has them, each once.
+    /// Prints objects to stdout in the format of `-o name`, without duplicates.
     ///
     /// # Errors
-    /// When stdout can't be written, or its reader has gone.
+    /// When stdout can't be written, or is closed.
     pub fn names<'s>(&mut self, objects: impl IntoIterator<Item = &'s Subject>) -> Result<(), Failure> {
         let mut seen = BTreeSet::new();
         let new = objects.into_iter().filter(|it| seen.insert((&it.kind, &it.namespace, &it.name)));
         self.data(&new.map(|it| format!("{}/{}\n", it.kind.to_lowercase(), it.name)).collect::<String>())
     }
 
-    /// One document on stdout as itself, several as a list.
+    /// Prints a single document to stdout as it is, and several as a list.
     ///
     /// # Errors
-    /// When stdout can't be written, or its reader has gone.
+    /// When stdout can't be written, or is closed.
     pub fn documents(&mut self, format: Document, values: &[impl Serialize]) -> Result<(), Failure> {
         match values {
             [one] => self.document(format, one),
@@ -55,10 +55,10 @@ impl<'a> Printer<'a> {
         }
     }
 
-    /// A document on stdout.
+    /// Prints a document to stdout.
     ///
     /// # Errors
-    /// When stdout can't be written, or its reader has gone.
+    /// When stdout can't be written, or is closed.
     pub fn document(&mut self, format: Document, value: &impl Serialize) -> Result<(), Failure> {
         let text = match format {
             Document::Json => serde_json::to_string_pretty(value).map(|text| text + "\n").map_err(|e| e.to_string()),
@@ -72,7 +72,7 @@ impl<'a> Printer<'a> {
         }
     }
 
-    /// A line on stderr. Where stderr is gone there is nobody to tell, so that is no failure.
+    /// Prints a line to stderr. Write errors are ignored, since there is nowhere to report them.
     pub fn note(&mut self, line: &str) {
         let _ = writeln!(self.err, "{line}");
     }

@@ -1,4 +1,4 @@
-//! Proxies for people: one line each, or one line for each type of resource.
+//! Renders proxies: one line each, or one line per resource type.
 
 use comfy_table::Cell;
 use gateway_shared::explain::proxies::{Proxy, ProxyList, ProxyState, ServedType};
@@ -7,7 +7,7 @@ use gateway_shared::explain::words::{age, proxies};
 use super::style::{Mark, Style, Tone};
 use super::table::{state, table as rows};
 
-/// The proxies as a table, and the line under it; with `wide` a line for each type.
+/// The proxies as a table, and a summary line; with `wide` one line per resource type.
 #[must_use]
 pub fn table(list: &ProxyList, style: &Style, wide: bool) -> String {
     let ProxyList { api_version: _, kind: _, items, hidden: _ } = list;
@@ -101,7 +101,7 @@ const fn sign(state: ProxyState) -> Mark {
     }
 }
 
-/// A proxy that has everything and of which there is something to say all the same is warned of.
+/// The mark of a proxy. One that is current but has a remark gets a warning.
 fn mark(proxy: &Proxy) -> Mark {
     if proxy.state == ProxyState::Current && !proxy.why.is_empty() { Mark::Warning } else { sign(proxy.state) }
 }

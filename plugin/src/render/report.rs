@@ -1,4 +1,4 @@
-//! One report for people: five layers, and under a broken one what is wrong and what fixes it.
+//! Renders one report: five layers, with the cause and the fix under a broken one.
 
 use std::fmt::Write as _;
 
@@ -11,10 +11,10 @@ use gateway_shared::inspect::resources::leaves;
 use super::style::{Mark, Style, Tone};
 use super::text::{width, wrap};
 
-/// Where the text of layers and of what is said about them begins.
+/// The column where the text of layers and their details begins.
 const TEXT: usize = 15;
 
-/// Where the labels of evidence begin.
+/// The column where the labels of evidence begin.
 const LABEL: usize = 4;
 
 /// The report as text.
@@ -43,7 +43,7 @@ pub fn report(report: &Report, style: &Style, wide: bool) -> String {
     text
 }
 
-/// A policy as it counts: with the names of its settings, or if `wide` with their values.
+/// An effective policy: with the names of its settings, or if `wide` with their values.
 fn policy(text: &mut String, effective: &EffectivePolicy, style: &Style, wide: bool) {
     let EffectivePolicy { policy, covers, merged_with, overrides, settings } = effective;
     let columns = if wide { usize::MAX } else { style.width.saturating_sub(TEXT) };
@@ -70,7 +70,7 @@ fn policy(text: &mut String, effective: &EffectivePolicy, style: &Style, wide: b
     }
 }
 
-/// What the object is called in one fleet.
+/// The names of the object's Envoy resources in one fleet.
 fn names(text: &mut String, became: &Became, style: &Style) {
     let Became { fleet, listeners, route_configurations, virtual_hosts, clusters } = became;
     let _ = write!(text, "\nIn the fleet {fleet} it is\n");
@@ -94,7 +94,7 @@ fn mark(layer: &Layer) -> Mark {
     }
 }
 
-/// One layer: its line, and what it rests on where it isn't plainly good.
+/// One layer: its summary line, followed by any evidence and findings.
 fn layer(text: &mut String, layer: &Layer, report: &Report, style: &Style, wide: bool) {
     let Layer { name, verdict: _, summary, evidence, findings } = layer;
     let mark = mark(layer);
@@ -113,14 +113,14 @@ fn layer(text: &mut String, layer: &Layer, report: &Report, style: &Style, wide:
     }
 }
 
-/// One finding: what is known, where, the cause with its code, and the ways to fix it.
+/// One finding: its evidence, the cause with its code, the location, and the fixes.
 fn finding(text: &mut String, finding: &Finding, report: &Report, columns: usize, style: &Style) {
     let Finding { code, severity: _, object, path, cause, evidence, fix, docs: _ } = finding;
     for Fact { label, text: said } in evidence {
         labelled(text, label, said, None, columns, style);
     }
     labelled(text, "cause", cause, Some(code), columns, style);
-    // An origin is the line of the field here, and that of the object there.
+    // Origins aren't compared: a finding's is the line of the field, the report's that of the object.
     let elsewhere = (&object.kind, object.key()) != (&report.object.kind, report.object.key());
     let mut place = path.clone().unwrap_or_default();
     if elsewhere {

@@ -66,7 +66,7 @@ struct Suppressed {
     kind: &'static str,
 }
 
-/// The object and, where it stands in a file, the line.
+/// The object and, if it comes from a file, the line.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Location {
@@ -99,7 +99,7 @@ struct Region {
     start_line: usize,
 }
 
-/// The findings of `preview`, with the rules they are of.
+/// The findings of `preview`, with their rules.
 #[must_use]
 pub fn sarif(preview: &Preview) -> Log {
     let codes: BTreeMap<String, &Definition> = CATALOGUE.iter().map(|it| (it.code(), it)).collect();
@@ -152,7 +152,7 @@ fn result(judged: &Judged) -> Found {
     }
 }
 
-/// The name of a file as a reference (RFC 3986), relative where the name is.
+/// A file name as a URI reference (RFC 3986), which is relative if the name is.
 fn uri(file: &str) -> String {
     let mut uri = String::new();
     for byte in file.trim_start_matches("./").bytes() {

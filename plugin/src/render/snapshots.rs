@@ -1,4 +1,4 @@
-//! Whole outputs as files: plain, and in colour below it. `BLESS=1` writes them.
+//! Snapshot tests of whole outputs: each file has the plain output, then the coloured one. `BLESS=1` writes them.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use super::text::width;
 /// A terminal of 80 columns.
 const TERMINAL: Style = Style { color: false, unicode: true, width: 80, table_width: Some(80) };
 
-/// Holds what `draw` makes for a terminal of 80 columns to the file `snapshots/NAME.txt`.
+/// Compares the output of `draw` for a terminal of 80 columns with the file `snapshots/NAME.txt`.
 ///
 /// # Panics
 /// When it differs, or a line is wider than that.
@@ -18,7 +18,7 @@ pub(crate) fn check(name: &str, draw: impl Fn(&Style) -> String) {
     check_wide(name, draw);
 }
 
-/// The same for what `-o wide` prints, which may be as wide as it likes.
+/// Like `check`, for `-o wide` output, which has no width limit.
 ///
 /// # Panics
 /// When it differs.
@@ -28,7 +28,8 @@ pub(crate) fn check_wide(name: &str, draw: impl Fn(&Style) -> String) {
     hold(name, &format!("{plain}\n--- in colour\n\n{}", painted.replace('\x1b', "␛")));
 }
 
-/// Holds what `-o json` and `-o yaml` print of `value` to the file `snapshots/documents/NAME.txt`. They have no colour and no width.
+/// Compares the `-o json` and `-o yaml` output of `value` with the file `snapshots/documents/NAME.txt`. They have no
+/// colour and no width limit.
 ///
 /// # Panics
 /// When it differs.

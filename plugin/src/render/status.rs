@@ -1,4 +1,4 @@
-//! Many objects for people: one line each, and a line that sums them up.
+//! Renders the status of many objects: one line each, and a summary line.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use gateway_shared::explain::status::{Row, State, StatusList};
 use super::style::{Mark, Style, Tone};
 use super::table::{state as state_cell, table as rows};
 
-/// The rows as a table, and the line under it.
+/// The rows as a table, and the summary line.
 #[must_use]
 pub fn table(list: &StatusList, style: &Style, wide: bool) -> String {
     let StatusList { api_version: _, kind: _, items, hidden: _ } = list;
@@ -19,19 +19,19 @@ pub fn table(list: &StatusList, style: &Style, wide: bool) -> String {
     rows(header("STATE", wide), items.iter().map(|row| cells(row, style, wide)), style, wide) + &sum(items, style)
 }
 
-/// The head of the table, and the rows of `list` that will stay as they are.
+/// The table header, and the rows of `list` that are already final.
 #[must_use]
 pub fn beginning(list: &StatusList, style: &Style, wide: bool) -> String {
     lines(&list.items.iter().filter(|row| row.is_final()).collect::<Vec<_>>(), list, style, wide).concat()
 }
 
-/// The rows that weren't `shown` yet, and the line under the table.
+/// The rows that weren't `shown` yet, and the summary line.
 #[must_use]
 pub fn continuation(shown: &[Row], list: &StatusList, style: &Style, wide: bool) -> String {
     lines(&news(shown, list), list, style, wide).into_iter().skip(1).chain([sum(&list.items, style)]).collect()
 }
 
-/// The rows of `list` that say something else than those `shown`. Their words alone don't count: ages are in them.
+/// The rows of `list` that differ from those `shown`. The `why` text is ignored, because it contains ages.
 #[must_use]
 pub fn news<'l>(shown: &[Row], list: &'l StatusList) -> Vec<&'l Row> {
     let gist = |Row { object, parent, state, layer, why: _, code }: &Row| {
@@ -41,7 +41,7 @@ pub fn news<'l>(shown: &[Row], list: &'l StatusList) -> Vec<&'l Row> {
     list.items.iter().filter(|row| !shown.contains(&gist(row))).collect()
 }
 
-/// The head and `some` rows, in columns that fit all of `list` whatever state they come to be in.
+/// The header and `some` rows, in columns wide enough for all of `list` in any state.
 fn lines(some: &[&Row], list: &StatusList, style: &Style, wide: bool) -> Vec<String> {
     let others = list.items.iter().filter(|_| some.len() < list.items.len());
     let all = some.iter().copied().chain(others).map(|row| cells(row, style, wide));

@@ -1,13 +1,13 @@
-//! Colour, symbols and width: what the terminal and the user's wishes allow.
+//! Colour, symbols and width, as the terminal and the user's settings allow.
 
 use std::collections::BTreeMap;
 
 use crate::args::Color;
 
-/// Columns used where the terminal doesn't say.
+/// The default width, when the terminal's is unknown.
 pub const DEFAULT_WIDTH: usize = 80;
 
-/// What of the process's surroundings decides how output looks.
+/// The parts of the process environment that affect how output looks.
 #[derive(Clone, Debug, Default)]
 pub struct Environment {
     /// Environment variables by name.
@@ -19,7 +19,7 @@ pub struct Environment {
 }
 
 impl Environment {
-    /// That of this process.
+    /// The environment of this process.
     #[must_use]
     pub fn of_process(terminal: bool) -> Self {
         let variables = std::env::vars_os()
@@ -57,7 +57,7 @@ pub struct Style {
 }
 
 impl Style {
-    /// What `wish` and `environment` come to.
+    /// Resolves the style from `--color` (`wish`) and the environment.
     #[must_use]
     pub fn resolve(wish: Color, environment: &Environment) -> Self {
         let color = match wish {
@@ -82,7 +82,7 @@ impl Style {
         if self.color { format!("\u{1b}[{}m{text}\u{1b}[0m", tone.code()) } else { text.to_owned() }
     }
 
-    /// The sign for `mark`, which never stands without its word.
+    /// The symbol for `mark`, which is always shown with a word.
     #[must_use]
     pub const fn sign(&self, mark: Mark) -> &'static str {
         match (mark, self.unicode) {
@@ -105,7 +105,7 @@ impl Style {
     }
 }
 
-/// What a sign says.
+/// The meaning of a status symbol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mark {
     /// Good.
@@ -114,9 +114,9 @@ pub enum Mark {
     No,
     /// Works, but not as it should or not yet.
     Warning,
-    /// Nobody knows.
+    /// It can't be determined.
     Unknown,
-    /// Nobody looked.
+    /// It wasn't checked.
     NotReached,
 }
 

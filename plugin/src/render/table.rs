@@ -1,4 +1,4 @@
-//! Rows as a table: columns as wide as what is in them, the last one cut where a terminal ends.
+//! Renders tables: columns fit their content, and the last one is truncated at the terminal's width.
 
 use comfy_table::{Cell, CellAlignment, Color, ColumnConstraint, ContentArrangement, Row, Table, presets};
 
@@ -44,7 +44,7 @@ pub(super) fn state(mark: Mark, word: &str, style: &Style) -> Cell {
     if style.color { cell.fg(color(mark)) } else { cell }
 }
 
-/// The table's name for the colour of a sign.
+/// The table library's colour for a mark.
 const fn color(mark: Mark) -> Color {
     match mark.tone() {
         Tone::Good => Color::DarkGreen,

@@ -1,11 +1,11 @@
-//! Words on lines: wrapping with a hanging indent.
+//! Text wrapping, with a hanging indent.
 
 /// How many columns `text` takes; its colours take none.
 #[must_use]
 pub fn width(text: &str) -> usize {
     let mut parts = text.split('\x1b');
     let plain = parts.next().map_or(0, |plain| plain.chars().count());
-    // A colour ends with the first `m`.
+    // A colour escape sequence ends at the first `m`.
     let painted = parts.map(|part| part.split_once('m').map_or(0, |(_, text)| text.chars().count()));
     plain + painted.sum::<usize>()
 }

@@ -1,4 +1,4 @@
-//! The way of one request for people: a line a station, and what answers in the end.
+//! Renders the trace of one request: one line per stage, and the final response.
 
 use gateway_shared::explain::report::Subject;
 use gateway_shared::trace::report::{Backend, Considered, Flag, Logged, Observed, Response, Trace, Treatment};
@@ -6,10 +6,10 @@ use gateway_shared::trace::report::{Backend, Considered, Flag, Logged, Observed,
 use super::style::{Mark, Style, Tone};
 use super::text::wrap;
 
-/// Where the text behind the labels begins.
+/// The column where the text after the labels begins.
 const TEXT: usize = 11;
 
-/// How many routes that don't take the request are shown where none does.
+/// How many non-matching routes are shown when no route matches.
 const NEAREST: usize = 5;
 
 /// The trace as text, with `all` routes that were considered.
@@ -101,7 +101,7 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
     text
 }
 
-/// `✓ 200 after 12 ms from envoy-infra-edge-5d9c7-x2k`, and below it what the proxy says of the request.
+/// `✓ 200 after 12 ms from envoy-infra-edge-5d9c7-x2k`, and below it what the proxy logged for the request.
 fn of_observed(observed: &Observed, style: &Style) -> Vec<String> {
     let Observed { proxy, response, failure, log, unlogged, differences: _ } = observed;
     let sign = style.painted_sign(if observed.is_well() { Mark::Yes } else { Mark::No });
@@ -134,7 +134,7 @@ fn of_observed(observed: &Observed, style: &Style) -> Vec<String> {
     lines
 }
 
-/// `✓ HTTPRoute shop/cart, rule 0: PathPrefix /api`, and why it doesn't take the request.
+/// `✓ HTTPRoute shop/cart, rule 0: PathPrefix /api`, and why it doesn't match the request.
 fn of_route(route: &Considered, style: &Style) -> String {
     let Considered { object, rule, matches, taken, fits: _, unsure, why } = route;
     let sign = style.painted_sign(match (taken, unsure) {

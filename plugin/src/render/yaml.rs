@@ -1,15 +1,14 @@
-//! YAML that every reader understands: kubectl reads by the older rules, in which `Off` and `yes` are truth values.
+//! YAML output that is safe for every parser: kubectl follows YAML 1.1, in which `Off` and `yes` are booleans.
 
 use std::borrow::Cow;
 
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
-/// Words that are truth values by the older rules, however their letters are written. A writer by the newer ones doesn't
-/// quote them.
+/// Words that are booleans in YAML 1.1, in any letter case. A YAML 1.2 serializer doesn't quote them.
 const TRUTH_VALUES: [&str; 6] = ["y", "n", "yes", "no", "on", "off"];
 
-/// Stands for a quotation mark until the text is written; it is a character without meaning.
+/// A private-use character that stands in for a quotation mark until the text is serialized.
 const MARK: char = '\u{E000}';
 
 /// `value` as a document.
@@ -20,10 +19,10 @@ pub fn yaml(value: &impl Serialize) -> Result<String, String> {
     from_json(&serde_json::to_value(value).map_err(|error| error.to_string())?)
 }
 
-/// The same without a copy, of what is JSON already.
+/// Like `yaml`, for a value that is already JSON, which avoids a copy.
 ///
 /// # Errors
-/// When it can't be written as one.
+/// When it can't be written as YAML.
 pub fn from_json(value: &Value) -> Result<String, String> {
     let text = serde_yaml::to_string(&Marked(value)).map_err(|error| error.to_string())?;
     Ok(text.replace(MARK, "'"))

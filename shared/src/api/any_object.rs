@@ -6,14 +6,14 @@ use crate::api::kinds::{ObjectKind, kinds};
 use crate::api::kubernetes::metadata::{Object, ObjectKey, ObjectMeta, manifest};
 use crate::api::written::Written;
 
-/// Makes the enumeration, its conversions and what can be asked of an object whatever its kind.
+/// Generates the enum, its conversions and the accessors common to all kinds.
 macro_rules! any_object {
     (built { $($kind:ident: $($type:ident)::+ => $table:ident, $names:expr;)+ } written $written:tt) => {
         /// An object of one of the kinds the gateway reads.
         #[derive(Clone, Debug, PartialEq)]
         pub enum AnyObject {
             $(#[doc = concat!("A ", stringify!($kind), ".")] $kind(Arc<crate::api::$($type)::+>),)+
-            /// An object of a kind that isn't built yet.
+            /// An object of a kind that is stored as raw JSON.
             Written(Arc<Written>),
         }
 

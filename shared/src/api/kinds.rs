@@ -1,8 +1,9 @@
-//! The table of kinds: what each is called, in which versions it is read, and where its objects are kept.
+//! The table of kinds: the API names of each, the versions it is read in, and where its objects are stored.
 //!
-//! A new kind is its type, `object!` beside it, and a row here. The compiler leads from there to what must answer for it.
+//! To add a kind, write its type, `object!` beside it, and a row here. The compiler then points to the code that must
+//! handle it.
 
-/// What a kind is called in the API, and what of it we do.
+/// The API names of a kind, its versions and scope, and whether we write its status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KindNames {
     /// API group; empty for the core group.
@@ -13,11 +14,11 @@ pub struct KindNames {
     pub plural: &'static str,
     /// The short name `kubectl` takes.
     pub short: Option<&'static str>,
-    /// The versions it is read in, best first.
+    /// The versions it is read in, preferred first.
     pub versions: &'static [&'static str],
-    /// Whether its objects are in namespaces.
+    /// Whether its objects are namespaced.
     pub namespaced: bool,
-    /// Whether we write statuses of it.
+    /// Whether we write its status.
     pub status: bool,
 }
 
@@ -26,8 +27,8 @@ pub const GATEWAY_API: &str = "gateway.networking.k8s.io";
 /// The group of Envoy Gateway.
 pub const ENVOY_GATEWAY: &str = "gateway.envoyproxy.io";
 
-/// Gives the table to the macro `$with`. Kinds that are `built` have a type and a table in the store, those that are
-/// `written` are kept as they were written: their type says only what isn't as it should be.
+/// Passes the table to the macro `$with`. `built` kinds have a type and a table in the store. `written` kinds are
+/// stored as raw JSON, and their type is only used for validation.
 macro_rules! kinds {
     ($with:ident) => {
         $with! {
@@ -37,7 +38,7 @@ macro_rules! kinds {
                 Gateway: gateway_api::gateway::Gateway => gateways,
                     of(GATEWAY_API, "Gateway", "gateways", &["v1", "v1beta1"]).short("gtw").status();
                 ListenerSet: gateway_api::gateway::listener_set::ListenerSet => listener_sets,
-                    // The alpha version is what XListenerSet had, which people keep when they rename the kind.
+                    // XListenerSet had the alpha version, which users keep when they rename the kind.
                     of(GATEWAY_API, "ListenerSet", "listenersets", &["v1", "v1alpha1"]).short("lset").status();
                 HttpRoute: gateway_api::http_route::HttpRoute => http_routes,
                     of(GATEWAY_API, "HTTPRoute", "httproutes", &["v1", "v1beta1"]).status();
@@ -96,7 +97,7 @@ macro_rules! kinds {
 }
 pub(crate) use kinds;
 
-/// A kind whose objects are in namespaces and get no status from us.
+/// A namespaced kind whose status we don't write.
 const fn of(
     group: &'static str,
     kind: &'static str,
@@ -111,7 +112,7 @@ impl KindNames {
         Self { short: Some(short), ..self }
     }
 
-    /// Its objects are in no namespace.
+    /// Marks the kind as cluster-scoped.
     const fn global(self) -> Self {
         Self { namespaced: false, ..self }
     }
@@ -144,21 +145,21 @@ macro_rules! object_kind {
         pub enum ObjectKind {
             $(#[doc = concat!("`", stringify!($kind), "`.")] $kind,)+
             $(#[doc = concat!("`", stringify!($written), "`.")] $written,)+
-            /// Any kind that only an extension server knows: its objects say themselves which it is.
+            /// Any kind registered by an extension server; each object carries its own group and kind.
             Extension,
         }
 
         impl ObjectKind {
-            /// Every kind with a name of its own, in the order in which people ask about them.
+            /// Every kind but `Extension`, in order of interest to users.
             pub const ALL: &'static [Self] = &[$(Self::$kind,)+ $(Self::$written,)+];
 
-            /// What it is called.
+            /// Its API names.
             #[must_use]
             pub const fn names(self) -> KindNames {
                 match self {
                     $(Self::$kind => $names,)+
                     $(Self::$written => $written_names,)+
-                    // With a blank in it, so that no manifest can name it.
+                    // Contains a space, so that no manifest can use it as a kind.
                     Self::Extension => of("", "extension object", "", &[]).status(),
                 }
             }

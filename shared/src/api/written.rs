@@ -1,5 +1,5 @@
-//! Objects of kinds that aren't built yet, kept as they were written: so nothing of them is lost, what they ask for can be
-//! named, and what they protect can be closed.
+//! Objects of kinds that are stored as raw JSON. No field is lost, so what they request can be reported and the targets
+//! they protect can fail closed.
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,16 +15,17 @@ use crate::api::refusal::Refusal;
 
 macro_rules! written_kinds {
     (built $built:tt written { $($written:ident: $($checked:ident)::+, $names:expr;)+ }) => {
-        /// A kind whose objects are kept as they were written. All of them are in namespaces.
+        /// A kind whose objects are stored as raw JSON. All of these are namespaced.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
         pub enum WrittenKind {
             $(#[doc = concat!("`", stringify!($written), "`.")] $written,)+
-            /// Any kind that only an extension server knows. The keys of its objects say which it is ([`extension_key`]).
+            /// Any kind registered by an extension server. The key of each object includes its kind
+            /// ([`extension_key`]).
             Extension,
         }
 
         impl WrittenKind {
-            /// Every such kind with a name of its own.
+            /// Every such kind but `Extension`.
             pub const ALL: &'static [Self] = &[$(Self::$written,)+];
 
             /// Its row in the table of kinds.
@@ -41,7 +42,7 @@ macro_rules! written_kinds {
 kinds!(written_kinds);
 
 impl WrittenKind {
-    /// What it is called.
+    /// Its API names.
     #[must_use]
     pub const fn names(self) -> KindNames {
         self.row().names()
@@ -54,8 +55,8 @@ impl WrittenKind {
     }
 }
 
-/// What an object of a kind that only an extension server knows stands under: all of them are in one table, and nothing in it
-/// has the same key.
+/// The key of an object of an extension server's kind. All such objects share one table, so the key includes kind and
+/// group to be unique.
 #[must_use]
 pub fn extension_key(group: &str, kind: &str, namespace: &str, name: &str) -> ObjectKey {
     ObjectKey::new(namespace, &format!("{kind}.{group}/{name}"))
@@ -97,28 +98,29 @@ impl WrittenId {
     }
 }
 
-/// An object as it was written.
+/// An object stored as raw JSON.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Written {
     /// Which object it is.
     pub id: WrittenId,
     /// Its metadata.
     pub metadata: ObjectMeta,
-    /// What it asks for; of an object for an extension server all of it.
+    /// Its `spec`; the whole object for an extension server's kind.
     pub spec: Value,
-    /// What it is attached to, if it is a policy.
+    /// Its targets, if it is a policy.
     pub targets: Vec<Target>,
-    /// What a cluster would refuse it for, or proxies do. One that comes from a cluster has none of the former.
+    /// Validation errors: why the API server or the proxies would reject it. An object read from a cluster has none of
+    /// the former.
     pub refusals: Vec<Refusal>,
 }
 
-/// An object, as far as every kind is alike.
+/// The fields that objects of all kinds have.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub struct Document {
     /// Its metadata.
     #[serde(default)]
     metadata: ObjectMeta,
-    /// What it asks for.
+    /// Its `spec`.
     #[serde(default)]
     spec: Value,
     #[serde(default)]
@@ -126,11 +128,11 @@ pub struct Document {
 }
 
 impl Document {
-    /// The object it is, being of `kind`.
+    /// Converts it to an object of `kind`.
     #[must_use]
     pub fn of(self, kind: WrittenKind) -> Written {
         let Self { metadata, spec, status } = self;
-        // What was said of it is kept beside all objects.
+        // Statuses are stored separately from the objects.
         drop(status);
         let namespace = metadata.namespace.as_deref().unwrap_or("default");
         let id = WrittenId { kind, key: ObjectKey::new(namespace, &metadata.name) };
@@ -140,7 +142,8 @@ impl Document {
 }
 
 impl Written {
-    /// An object for an extension server, without what is said of it; none where it doesn't say what it is.
+    /// An object of an extension server's kind, without its status. `None` if it has no API group, kind or valid
+    /// metadata.
     #[must_use]
     pub fn for_extension(mut object: Value) -> Option<Self> {
         object.as_object_mut()?.shift_remove("status");
@@ -153,8 +156,8 @@ impl Written {
         Some(Self { id, metadata, targets, spec: object, refusals: Vec::new() })
     }
 
-    /// The same as one that a cluster would refuse for these reasons. Where the kind of a target is misspelt, every object
-    /// of its name may be meant.
+    /// Records the API server's reasons for rejecting the object. If the kind of a target is misspelt, objects of every
+    /// kind with that name become targets.
     #[must_use]
     pub fn refused(mut self, refusals: Vec<Refusal>) -> Self {
         if !refusals.is_empty() {
@@ -191,7 +194,7 @@ impl Written {
 
 macro_rules! target_kinds {
     ($($kind:ident)+) => {
-        /// A kind that policies are attached to.
+        /// A kind that policies can target.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
         pub enum TargetKind {
             $(#[doc = concat!("`", stringify!($kind), "`.")] $kind,)+
@@ -220,43 +223,43 @@ impl TargetKind {
         (names.group, names.kind)
     }
 
-    /// Whether its objects are in namespaces.
+    /// Whether its objects are namespaced.
     #[must_use]
     pub const fn is_namespaced(self) -> bool {
         self.row().names().namespaced
     }
 
-    /// The kind with this name. A group that isn't said is the right one.
+    /// The kind with this name. An omitted group matches any kind.
     fn named(group: Option<&str>, kind: &str) -> Option<Self> {
         let found = Self::ALL.iter().copied().find(|candidate| candidate.names().1 == kind)?;
         group.is_none_or(|group| group == found.names().0).then_some(found)
     }
 }
 
-/// What a policy is attached to.
+/// A target of a policy.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Target {
-    /// One object of its own namespace.
+    /// One object in the policy's namespace.
     Named {
         /// The object's kind.
         kind: TargetKind,
         /// The object's name.
         name: Arc<str>,
-        /// A part of it alone: a listener, a rule, a port.
+        /// The `sectionName`: a listener, a rule or a port.
         section: Option<Box<str>>,
     },
-    /// Objects by their labels.
+    /// Objects selected by labels.
     Selected {
         /// Their kind.
         kind: TargetKind,
         /// Their labels.
         labels: LabelSelector,
-        /// Where they are; none is the policy's own namespace.
+        /// Their namespaces; `None` is the policy's own namespace.
         namespaces: Option<TargetSelectorNamespaces>,
     },
 }
 
-/// A field that holds text.
+/// A string field.
 fn text<'v>(value: &'v Value, field: &str) -> Option<&'v str> {
     value.get(field).and_then(Value::as_str)
 }
@@ -275,15 +278,15 @@ fn name(reference: &Value) -> Option<Arc<str>> {
     text(reference, "name").map(Into::into)
 }
 
-/// The part of the object that is meant. A port may be written as a number.
+/// The `sectionName` of a reference. A port may be written as a number.
 fn section(reference: &Value) -> Option<Box<str>> {
     let number = || reference.get("sectionName").and_then(Value::as_u64).map(|number| number.to_string());
     let section = text(reference, "sectionName").map(str::to_owned).or_else(number);
     section.filter(|section| !section.is_empty()).map(Into::into)
 }
 
-/// Reads `targetRef`, `targetRefs` and `targetSelectors`. A selector that can't be read selects everything of its kind: what
-/// it may protect isn't left open.
+/// Reads `targetRef`, `targetRefs` and `targetSelectors`. An invalid selector selects every object of its kind, so that
+/// the policy fails closed.
 fn targets(spec: &Value) -> Vec<Target> {
     let named = references(spec).filter_map(|reference| {
         Some(Target::Named { kind: kind(reference)?, name: name(reference)?, section: section(reference) })

@@ -1,11 +1,11 @@
-//! What the schemas of Kubernetes' own types leave out: how lists and maps are merged, defaults, and the form of amounts.
+//! Adds what the schemas of Kubernetes' own types lack: list and map merge types, defaults, and the quantity pattern.
 //!
-//! The schemas come from Kubernetes' OpenAPI document, where this is said by other means. Of each description the first
-//! sentence is kept: all of them are most of the text, and a definition has to fit into one object of an API server.
+//! The schemas come from Kubernetes' OpenAPI document, which expresses these differently. Descriptions are cut to their
+//! first sentence: they are most of the text, and a CRD has to fit the API server's object size limit.
 
 use serde_json::{Map, Value, json};
 
-/// An amount, such as `512Mi`.
+/// The pattern of a quantity, such as `512Mi`.
 const QUANTITY: &str = concat!(
     r"^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))",
     r"(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$"
@@ -65,7 +65,7 @@ const ATOMIC_LISTS: &[(&str, &[&str])] = &[
 const POD_AFFINITY: &[&str] =
     &["preferredDuringSchedulingIgnoredDuringExecution", "requiredDuringSchedulingIgnoredDuringExecution"];
 
-/// Lists whose items are told apart by some of their fields.
+/// Lists of type `map`, with their key fields.
 const KEYED_LISTS: &[(&str, &str, &[&str])] = &[
     ("core.v1.Container", "env", &["name"]),
     ("core.v1.Container", "ports", &["containerPort", "protocol"]),
@@ -74,10 +74,10 @@ const KEYED_LISTS: &[(&str, &str, &[&str])] = &[
     ("core.v1.ResourceRequirements", "claims", &["name"]),
 ];
 
-/// Lists that hold nothing twice.
+/// Lists of type `set`.
 const SETS: &[(&str, &str)] = &[("core.v1.ContainerRestartRuleOnExitCodes", "values")];
 
-/// Values of fields that aren't given.
+/// Defaults of string fields.
 const TEXT_DEFAULTS: &[(&str, &str, &str)] = &[
     ("core.v1.AzureDiskVolumeSource", "fsType", "ext4"),
     ("core.v1.ConfigMapEnvSource", "name", ""),
@@ -98,11 +98,11 @@ const TEXT_DEFAULTS: &[(&str, &str, &str)] = &[
     ("core.v1.SecretProjection", "name", ""),
 ];
 
-/// Switches that are off when they aren't given.
+/// Boolean fields that default to `false`.
 const OFF_BY_DEFAULT: &[(&str, &str)] =
     &[("core.v1.AzureDiskVolumeSource", "readOnly"), ("core.v1.FileKeySelector", "optional")];
 
-/// Completes the definition `name`, where it is one of Kubernetes'.
+/// Completes the definition `name`, if it is a Kubernetes type.
 pub(super) fn complete(name: &str, definition: &mut Value) {
     let Some(name) = name.strip_prefix("io.k8s.api.").or_else(|| name.strip_prefix("io.k8s.apimachinery.pkg.")) else {
         return;
@@ -150,14 +150,14 @@ fn of<'a, T>(table: &'a [(&'a str, T)], name: &'a str) -> impl Iterator<Item = &
     table.iter().filter(move |(owner, _)| *owner == name)
 }
 
-/// Says `keyword` about a field of a definition.
+/// Sets `keyword` in the schema of a field of a definition.
 fn say(definition: &mut Map<String, Value>, field: &str, keyword: &str, value: Value) {
     if let Some(Value::Object(schema)) = definition.get_mut("properties").and_then(|fields| fields.get_mut(field)) {
         schema.insert(keyword.to_owned(), value);
     }
 }
 
-/// Makes a field one that may be left out.
+/// Makes a field optional.
 fn optional(definition: &mut Map<String, Value>, field: &str) {
     if let Some(Value::Array(required)) = definition.get_mut("required") {
         required.retain(|name| name != field);
@@ -186,7 +186,7 @@ fn shorten_descriptions(definition: &mut Value) {
     }
 }
 
-/// The first sentence. Behind its end comes a capital, as none does behind "e.g. ".
+/// The first sentence. It ends at a period followed by a capital letter, which rules out "e.g. ".
 fn first_sentence(text: &str) -> &str {
     let line = text.lines().next().unwrap_or_default();
     let is_end = |at: usize| line.get(at + 2..).is_some_and(|rest| rest.starts_with(char::is_uppercase));

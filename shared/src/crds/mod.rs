@@ -1,10 +1,10 @@
-//! The CustomResourceDefinitions of `gateway.envoyproxy.io`, made from the types of `api`.
+//! The CustomResourceDefinitions of `gateway.envoyproxy.io`, generated from the types of `api`.
 //!
-//! Programs carry them packed, in `definitions.gz`: what makes them is megabytes of code. `shared/tests/crds.rs` makes the
-//! file and holds that it is current.
+//! Binaries embed them compressed, in `definitions.gz`, because the generating code takes megabytes.
+//! `shared/tests/crds.rs` writes the file and checks that it is current.
 //!
-//! A type says all there is to say about its fields, in attributes of `schemars` next to them. [`structural`] turns that
-//! into the form an API server takes, [`kubernetes`] adds what the types of Kubernetes itself don't say.
+//! Each type describes its fields fully in `schemars` attributes. [`structural`] converts the result to a structural
+//! schema, and [`kubernetes`] adds what the schemas of Kubernetes' own types lack.
 
 mod kubernetes;
 mod structural;
@@ -26,10 +26,10 @@ use crate::api::http_route_filter::HttpRouteFilterResource;
 use crate::api::kubernetes::metadata::Object;
 use crate::api::security_policy::SecurityPolicy;
 
-/// Annotation of every definition here: the version of the product it came with, which an installer compares.
+/// The annotation on every CRD here with the product version it shipped with, which the installer compares.
 pub const VERSION_ANNOTATION: &str = "gateway.envoyproxy.io/crd-version";
 
-/// What [`VERSION_ANNOTATION`] says in this build.
+/// The value of [`VERSION_ANNOTATION`] in this build.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// Every definition, as objects of `apiextensions.k8s.io/v1`, by name.
@@ -54,16 +54,16 @@ pub(crate) fn schema_of(kind: &str) -> Option<Value> {
     definition.pointer_mut("/spec/versions/0/schema/openAPIV3Schema").map(Value::take)
 }
 
-/// The kinds and their definitions, one a line.
+/// The decompressed file: one kind and its CRD per line.
 fn packed() -> String {
     let mut text = String::new();
     let packed: &[u8] = include_bytes!("definitions.gz");
-    // A test reads the file.
+    // A test checks that the file can be read.
     let read = GzDecoder::new(packed).read_to_string(&mut text);
     if read.is_ok() { text } else { String::new() }
 }
 
-/// Every definition, made from the types; without the version of this build.
+/// Every CRD, generated from the types, without the version annotation.
 #[must_use]
 pub fn made() -> Vec<Value> {
     vec![
@@ -81,7 +81,7 @@ pub fn made() -> Vec<Value> {
 /// The category of `kubectl get envoy-gateway`.
 const CATEGORY: &[&str] = &["envoy-gateway"];
 
-/// Whether the status is written apart from the object.
+/// Whether the kind has a status subresource.
 #[derive(Clone, Copy, PartialEq)]
 enum Status {
     None,
@@ -148,7 +148,7 @@ fn definition<T: Object + JsonSchema>(
 
 /// The structural schema of a kind.
 fn schema<T: Object + JsonSchema>() -> Value {
-    // The contract of writing: a field that is always written is required, one left out when empty isn't.
+    // Uses the serialization schema: a field that is always serialized is required, one skipped when empty isn't.
     let root = SchemaSettings::draft2020_12().for_serialize().into_generator().into_root_schema_for::<T>();
     let mut schema = structural::structural(root.to_value(), &kubernetes::complete);
     let mut properties = Map::from_iter([
@@ -158,7 +158,7 @@ fn schema<T: Object + JsonSchema>() -> Value {
     if let Some(Value::Object(fields)) = schema.get_mut("properties").map(Value::take) {
         properties.extend(fields);
     }
-    // The API server itself sees to metadata, and refuses a definition that says more of it, be it only what it is.
+    // The API server validates metadata itself, and rejects a CRD that specifies more of it, even a description.
     properties.insert("metadata".to_owned(), json!({"type": "object"}));
     if let Value::Object(schema) = &mut schema {
         schema.insert("properties".to_owned(), properties.into());

@@ -1,21 +1,20 @@
-//! From a JSON schema as `schemars` writes it to a structural schema as an API server takes it.
+//! Converts a JSON schema from `schemars` to the structural schema that an API server requires.
 //!
-//! Kubernetes wants every type spelled out at its place, no references, no alternatives, and knows neither `null` nor
-//! unsigned numbers.
+//! Kubernetes requires every type inline, without references or alternatives, and has neither `null` nor unsigned
+//! numbers.
 
 use serde_json::{Map, Value, json};
 
-/// Keywords that don't get through: they belong to JSON Schema alone.
+/// JSON Schema keywords that are removed.
 const DROPPED: &[&str] = &["$schema", "$defs", "$ref", "title", "examples", "deprecated", "writeOnly", "readOnly"];
 
-/// Rules between fields.
+/// The keyword of CEL validation rules.
 const RULES: &str = "x-kubernetes-validations";
 
-/// Where definitions are referred to.
+/// The prefix of references to definitions.
 const DEFINITIONS: &str = "#/$defs/";
 
-/// Makes `root` structural. `complete` is called with the name and the schema of every definition before it is put in
-/// place.
+/// Makes `root` structural. `complete` is called with the name and schema of every definition before it is inlined.
 pub(super) fn structural(mut root: Value, complete: &dyn Fn(&str, &mut Value)) -> Value {
     let definitions = match root.get_mut("$defs").map(Value::take) {
         Some(Value::Object(definitions)) => definitions,
@@ -33,7 +32,7 @@ impl Pass<'_> {
     fn schema(&self, schema: Value) -> Value {
         let mut schema = match schema {
             Value::Object(schema) => schema,
-            // `true` accepts anything, and Kubernetes must be told to keep it.
+            // `true` accepts anything, which Kubernetes would otherwise prune.
             _ => return json!({"x-kubernetes-preserve-unknown-fields": true}),
         };
         if let Some(base) = self.base(&mut schema) {
@@ -41,7 +40,7 @@ impl Pass<'_> {
             refine(&mut base, schema);
             schema = base;
         }
-        // A keyword that is `null` was said somewhere to be taken back.
+        // A keyword is set to `null` to remove it.
         schema.retain(|keyword, value| !DROPPED.contains(&keyword.as_str()) && !value.is_null());
         without_null(&mut schema);
         without_unsigned(&mut schema);
@@ -84,14 +83,14 @@ impl Pass<'_> {
     }
 }
 
-/// Each paragraph as one line: how comments are wrapped in the source says nothing to who reads them at a terminal.
+/// Joins each paragraph into one line, since the line breaks of source comments mean nothing in a terminal.
 fn unwrapped(description: &str) -> String {
     let paragraphs = description.split("\n\n").map(|paragraph| paragraph.replace('\n', " "));
     paragraphs.collect::<Vec<_>>().join("\n\n")
 }
 
-/// What is said at the place of use counts more than what the definition says, but of two patterns both must fit, and
-/// rules add up.
+/// Keywords at the place of use override those of the definition, except that both patterns must match and validation
+/// rules are concatenated.
 fn refine(base: &mut Map<String, Value>, mut schema: Map<String, Value>) {
     if let (Some(Value::Array(rules)), Some(Value::Array(more))) = (base.get_mut(RULES), schema.get_mut(RULES)) {
         rules.append(more);
@@ -108,7 +107,7 @@ fn refine(base: &mut Map<String, Value>, mut schema: Map<String, Value>) {
     base.extend(schema);
 }
 
-/// `kubectl explain` shows what a list says, and not what its items say: a list that says nothing says what they do.
+/// Moves the items' description to a list that has none, since `kubectl explain` shows only the list's.
 fn told_by_items(schema: &mut Map<String, Value>) {
     if !schema.contains_key("description")
         && let Some(Value::Object(items)) = schema.get_mut("items")
@@ -118,7 +117,7 @@ fn told_by_items(schema: &mut Map<String, Value>) {
     }
 }
 
-/// `null` is the same as absence.
+/// Removes `null` from types and enums; it is the same as an absent field.
 fn without_null(schema: &mut Map<String, Value>) {
     if let Some(Value::Array(types)) = schema.get_mut("type") {
         types.retain(|name| name != "null");
@@ -132,7 +131,7 @@ fn without_null(schema: &mut Map<String, Value>) {
     }
 }
 
-/// Numbers have the formats of OpenAPI.
+/// Converts number formats to those of OpenAPI.
 fn without_unsigned(schema: &mut Map<String, Value>) {
     let format = match schema.get("format").and_then(Value::as_str) {
         Some("uint8" | "uint16" | "uint32") => "int32",

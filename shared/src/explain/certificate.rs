@@ -1,4 +1,4 @@
-//! What everybody may know of a certificate: whom it is for, who signed it, how long it counts.
+//! The public details of a certificate: its names, issuer and validity period.
 
 use ring::digest::{SHA256, digest};
 use x509_parser::prelude::{FromDer as _, GeneralName, Pem, X509Certificate};
@@ -12,13 +12,13 @@ use crate::api::kubernetes::metadata::Timestamp;
 pub struct Certificate {
     /// The names it is for.
     pub names: Vec<String>,
-    /// Who signed it.
+    /// Its issuer.
     pub issuer: String,
-    /// The time from which it counts.
+    /// The start of its validity period.
     pub not_before: String,
-    /// The time until which it counts.
+    /// The end of its validity period.
     pub not_after: String,
-    /// The SHA-256 of it, as `openssl x509 -fingerprint -sha256` prints it.
+    /// Its SHA-256 fingerprint, as `openssl x509 -fingerprint -sha256` prints it.
     pub fingerprint: String,
 }
 

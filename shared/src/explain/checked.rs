@@ -1,8 +1,8 @@
-//! What checks of an installation found, as data.
+//! The results of checking an installation, as data.
 
 use super::report::Subject;
 
-/// What is good about an installation, and what isn't.
+/// The results of checking an installation.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -11,7 +11,7 @@ pub struct InstallationCheck {
     pub api_version: String,
     /// `InstallationCheck`.
     pub kind: String,
-    /// The checks, in an order in which the first bad one may be the cause of the others.
+    /// The checks, ordered so that the first failed one may be the cause of the others.
     #[serde_with(skip_apply)]
     pub checks: Vec<Checked>,
     /// The objects that would not be served as they are now.
@@ -24,27 +24,27 @@ pub struct InstallationCheck {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Checked {
-    /// How it is.
+    /// The result.
     pub state: CheckedState,
-    /// What is so.
+    /// What the check found.
     pub text: String,
     /// What to do about it.
     #[serde_with(skip_apply)]
     pub fix: Option<String>,
 }
 
-/// How something is that was checked.
+/// The result of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub enum CheckedState {
     /// As it should be.
     Good,
-    /// It works, but not as it should, or not for ever.
+    /// It works, but not as it should, or only for now.
     Doubtful,
     /// It doesn't work.
     Bad,
-    /// Nobody can tell.
+    /// The result couldn't be determined.
     Unknown,
 }
 
@@ -56,8 +56,8 @@ pub struct Different {
     /// The object.
     #[serde(flatten)]
     pub object: Subject,
-    /// Whether something is closed because of it.
+    /// Whether something fails closed because of it.
     pub closes: bool,
-    /// What of it isn't done.
+    /// Which part of it isn't applied.
     pub why: String,
 }

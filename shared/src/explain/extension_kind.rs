@@ -1,7 +1,7 @@
-//! Kinds that only extension servers know, by the names that people type for them.
+//! Resolves the type names that users type to the custom kinds of extension servers.
 //!
-//! All of them are one kind to us, and the keys of their objects say which they are (`Mark.example.com/red`). What somebody
-//! typed stands in the same place (`marks/red`) until it is known which kinds there are.
+//! Internally these are all one kind, and an object's key holds the real kind (`Mark.example.com/red`). The key holds
+//! the user's input (`marks/red`) until the registered kinds are known.
 
 use super::question::{Kind, Question};
 use crate::api::envoy_gateway::extension::GroupVersionKind;
@@ -9,11 +9,11 @@ use crate::api::kubernetes::metadata::ObjectKey;
 use crate::api::written::WrittenKind;
 use crate::similar::similar;
 
-/// What their objects are asked about as.
+/// The kind used to query extension resources.
 pub const EXTENSION: Kind = Kind::Written(WrittenKind::Extension);
 
-/// The kind that `word` means, with the name of the object that is meant. Where it is none of ours an extension server may know
-/// it; a name that ends with `/` means every object of it then.
+/// Parses `word` into a kind and an object name. An unknown kind is assumed to belong to an extension server; a name
+/// that ends with `/` then means every object of that kind.
 #[must_use]
 pub fn meant(word: &str, name: Option<&str>) -> (Kind, Option<String>) {
     match Kind::parse(word) {
@@ -22,19 +22,19 @@ pub fn meant(word: &str, name: Option<&str>) -> (Kind, Option<String>) {
     }
 }
 
-/// The type and the name of what [`meant`] gave, as they were typed.
+/// The inverse of [`meant`]: the type and name as the user typed them.
 #[must_use]
 pub fn typed(kind: Kind, name: Option<&str>) -> (&str, Option<&str>) {
     let apart = name.filter(|_| kind == EXTENSION).and_then(|name| name.split_once('/'));
     apart.map_or((kind.kind(), name), |(word, name)| (word, Some(name).filter(|name| !name.is_empty())))
 }
 
-/// Whether the object under `name` is one that is asked for as `asked`.
+/// Whether the object name `name` matches the query `asked`.
 pub(super) fn is_meant(asked: &str, name: &str) -> bool {
     asked == name || asked.ends_with('/') && name.starts_with(asked)
 }
 
-/// What was typed, as the key of the object that it means among these kinds.
+/// Resolves the user's input against `kinds` to the name in the object's key.
 pub(super) fn known(typed: &str, kinds: &[GroupVersionKind]) -> Result<String, String> {
     let (word, name) = typed.split_once('/').unwrap_or((typed, ""));
     let found = kinds.iter().find(|kind| is_called(kind, word));
@@ -55,7 +55,7 @@ fn is_called(kind: &GroupVersionKind, word: &str) -> bool {
     (bare == kind.kind.to_ascii_lowercase() || bare == kind.plural()) && place.is_none_or(is_of)
 }
 
-/// Whether what was typed as `asked` means `name` of this kind, or all of the kind, whatever group it is of.
+/// Whether the input `asked` refers to `name` of this kind, or to the whole kind, ignoring the group.
 #[must_use]
 pub fn is_typed(asked: &str, kind: &str, name: &str) -> bool {
     let Some((word, asked)) = asked.split_once('/') else { return false };
@@ -64,10 +64,10 @@ pub fn is_typed(asked: &str, kind: &str, name: &str) -> bool {
 }
 
 impl Question {
-    /// The same, where extension servers know these kinds.
+    /// Resolves an extension type in the question against the extension servers' `kinds`.
     ///
     /// # Errors
-    /// That nobody knows the type, and which there are.
+    /// When the type is unknown; the message lists the valid ones.
     pub fn among(self, kinds: &[GroupVersionKind]) -> Result<Self, String> {
         if self.kind != EXTENSION {
             return Ok(self);

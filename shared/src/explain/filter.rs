@@ -1,4 +1,4 @@
-//! Which objects a list is about: kinds, names, a namespace, labels.
+//! Filters a list of objects by kind, name, namespace and labels.
 
 use std::collections::BTreeSet;
 
@@ -8,19 +8,19 @@ use crate::api::envoy_gateway::extension::GroupVersionKind;
 use crate::api::kinds::ObjectKind;
 use crate::api::kubernetes::metadata::ObjectMeta;
 
-/// What a list is asked for.
+/// The filter of a list request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filter {
-    /// Only these kinds and, where a name is given, these objects; all where empty.
+    /// Only these kinds and, where a name is given, these objects; all if empty.
     pub objects: Vec<(Kind, Option<String>)>,
-    /// Only this namespace (and what has none); all where none.
+    /// Only this namespace (plus cluster-scoped objects); all namespaces if `None`.
     pub namespace: Option<String>,
     /// Only objects with these labels.
     pub labels: Vec<LabelTerm>,
 }
 
 impl Filter {
-    /// The kinds asked for whose objects serve nothing by themselves.
+    /// The requested kinds whose objects serve no traffic by themselves.
     pub(in crate::explain) fn used(&self) -> impl Iterator<Item = ObjectKind> {
         let unasked = Kind::every().filter(|kind| self.objects.is_empty() && kind.is_listed());
         let kinds = self.objects.iter().map(|(kind, _)| *kind).chain(unasked).filter_map(|kind| match kind {
@@ -30,10 +30,10 @@ impl Filter {
         kinds.collect::<BTreeSet<_>>().into_iter()
     }
 
-    /// The same, where extension servers know these kinds.
+    /// Resolves the extension types in the filter against the extension servers' `kinds`.
     ///
     /// # Errors
-    /// That nobody knows a type, and which there are.
+    /// When a type is unknown; the message lists the valid ones.
     pub fn among(mut self, kinds: &[GroupVersionKind]) -> Result<Self, String> {
         for (_, name) in self.objects.iter_mut().filter(|(kind, _)| *kind == EXTENSION) {
             *name = Some(known(name.as_deref().unwrap_or_default(), kinds)?);
@@ -41,12 +41,12 @@ impl Filter {
         Ok(self)
     }
 
-    /// Whether the object of `kind` with this metadata is asked for.
+    /// Whether the object of `kind` with this metadata matches the filter.
     pub(in crate::explain) fn wants(&self, kind: Kind, metadata: &ObjectMeta) -> bool {
         self.wants_called(kind, &metadata.name, metadata)
     }
 
-    /// The same of an object that goes by another name than it gives itself.
+    /// Like `wants`, but matches on `called` instead of `metadata.name`.
     pub(in crate::explain) fn wants_called(&self, kind: Kind, called: &str, metadata: &ObjectMeta) -> bool {
         let named = |(of, name): &(Kind, Option<String>)| {
             *of == kind && name.as_ref().is_none_or(|name| is_meant(name, called))
@@ -73,7 +73,7 @@ pub enum LabelTerm {
 }
 
 impl LabelTerm {
-    /// Whether labels fit the term.
+    /// Whether the labels match the term.
     pub(in crate::explain) fn fits(&self, labels: &crate::api::kubernetes::labels::Labels) -> bool {
         match self {
             Self::Equals(key, value) => labels.get(key) == Some(value.as_str()),

@@ -1,6 +1,6 @@
 //! The catalogue of findings: one stable code for each thing that can be wrong, and what to do about it.
 //!
-//! `docs/findings.md` is written from this (a test holds them together). A code is never reused or renumbered.
+//! `docs/findings.md` is generated from this (a test keeps them in sync). A code is never reused or renumbered.
 
 use std::fmt::Write as _;
 
@@ -10,13 +10,13 @@ use super::report::{Fact, Finding, Severity, Subject};
 /// One entry of the catalogue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Definition {
-    /// The number behind `EGX-`; its first digit is the layer.
+    /// The number after `EGX-`; its first digit is the layer.
     pub number: u16,
     /// How bad it is.
     pub severity: Severity,
     /// What it is, in a few words.
     pub title: &'static str,
-    /// How it comes about.
+    /// What causes it.
     pub cause: &'static str,
     /// What to do about it.
     pub fix: &'static str,
@@ -29,13 +29,13 @@ impl Definition {
         format!("EGX-{:04}", self.number)
     }
 
-    /// Where the documentation speaks of it.
+    /// The link to its documentation.
     #[must_use]
     pub fn docs(&self) -> String {
         format!("docs/findings.md#egx-{:04}", self.number)
     }
 
-    /// A case of it: in `object`, because of `cause`.
+    /// Creates a finding of this type for `object`, with `cause`.
     #[must_use]
     pub fn found(&self, object: Subject, cause: impl Into<String>) -> Finding {
         Finding {
@@ -66,14 +66,14 @@ impl Finding {
         self
     }
 
-    /// The same finding, with one more way to mend it.
+    /// The same finding, with one more fix.
     #[must_use]
     pub fn fix(mut self, way: impl Into<Fix>) -> Self {
         self.fix.push(way.into());
         self
     }
 
-    /// The same finding, with more ways to mend it.
+    /// The same finding, with more fixes.
     #[must_use]
     pub fn fixes(mut self, ways: impl IntoIterator<Item = Fix>) -> Self {
         self.fix.extend(ways);
@@ -81,8 +81,7 @@ impl Finding {
     }
 }
 
-/// Whether the finding with this code may go away without anybody doing anything: what starts, warms or is issued takes its
-/// time.
+/// Whether the finding with this code may be transient: startup, warming and certificate issuance take time.
 #[must_use]
 pub fn passes(code: &str) -> bool {
     const PASSING: [Definition; 17] = [
@@ -296,7 +295,7 @@ catalogue! {
         "Correct the field's name or value; `kubectl explain` lists what there is.";
 }
 
-/// The page `docs/findings.md`; `mistakes` knows for a code which mistakes lead to it, one sentence each.
+/// Renders `docs/findings.md`; `mistakes` returns the mistakes that lead to a code, one sentence each.
 #[must_use]
 pub fn page(mistakes: impl Fn(&str) -> Vec<String>) -> String {
     let mut page = "# Findings\n\n\

@@ -1,7 +1,7 @@
-//! Questions and answers: why an object serves or doesn't, layer by layer.
+//! Explains why an object does or doesn't serve traffic, layer by layer.
 //!
-//! Nothing is decided here. Decisions were made once, by translation, and are values; this turns them into words, with
-//! what they rest on and a fix.
+//! Nothing is decided here. Translation records its decisions as values; this module describes them, with evidence and
+//! a fix.
 
 pub mod certificate;
 pub mod checked;
@@ -29,7 +29,7 @@ use crate::api::kubernetes::metadata::ObjectKey;
 use crate::gatewayapi::decision::ParentDecision;
 use crate::gatewayapi::engine::assembly::RouteId;
 
-/// Answers `question` from what is known.
+/// Answers `question` from `facts`.
 #[must_use]
 pub fn explain(question: &Question, facts: &Facts<'_>) -> Report {
     let Question { kind, key, all } = question;
@@ -55,7 +55,7 @@ pub fn layers(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> Vec<Layer> {
     }
 }
 
-/// What a Route became, by the names that Envoy has for it.
+/// The names of the Envoy resources generated from a Route.
 fn became(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> Vec<Became> {
     let Some(kind) = kind.route() else { return Vec::new() };
     let route = facts.outcome.translation.routes.get(&RouteId { kind, key: key.clone() });
@@ -63,7 +63,7 @@ fn became(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> Vec<Became> {
     facts::provenance::for_report(&facts::provenance::of_route(facts, &parents))
 }
 
-/// The key that is meant where no namespace was given: that of `default`, or of the only other namespace that has one.
+/// Resolves a key without a namespace: to the only object with that name, or else to the `default` namespace.
 #[must_use]
 pub fn resolve(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> ObjectKey {
     if !kind.is_namespaced() || !key.namespace.is_empty() {

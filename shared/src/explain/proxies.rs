@@ -1,4 +1,4 @@
-//! Every proxy in one line: what it runs, what it should run, and what lies between.
+//! One row per proxy: the configuration it has, the one it should have, and why they differ.
 
 use std::sync::Arc;
 
@@ -27,14 +27,14 @@ pub struct ProxyList {
     pub api_version: String,
     /// `ProxyList`.
     pub kind: String,
-    /// One for each proxy, and for what is missing; by fleet, worst first.
+    /// One row per proxy, plus rows for missing proxies; by fleet, worst first.
     pub items: Vec<Proxy>,
-    /// What was asked for and is left out, since who asks may not read it: one sentence each.
+    /// What was requested but omitted because the caller may not read it, one sentence each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hidden: Vec<String>,
 }
 
-/// One proxy, or those of a fleet nobody knows about.
+/// One proxy, or a placeholder for a fleet's missing or unknown proxies.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -42,17 +42,17 @@ pub struct Proxy {
     /// The Gateways it serves, by `namespace/name`: more than one where they are merged.
     #[serde_with(skip_apply)]
     pub gateways: Vec<String>,
-    /// Its name: that of its pod in a cluster; empty where this is about proxies that aren't there.
+    /// Its name, which is the pod name in a cluster; empty for a placeholder.
     pub name: String,
     /// The version of its Envoy.
     pub envoy: Option<String>,
-    /// The agent it is connected to, by its pod; empty on this host.
+    /// The pod name of the agent it is connected to; empty when running on the local host.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub agent: String,
     /// For how many seconds.
     #[serde(default)]
     pub connected_seconds: u64,
-    /// How it does: the worst of its types.
+    /// Its state: the worst among its resource types.
     pub state: ProxyState,
     /// Why, in one line.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -61,7 +61,7 @@ pub struct Proxy {
     pub types: Vec<ServedType>,
 }
 
-/// How a proxy does, worst first.
+/// The state of a proxy, worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -70,13 +70,13 @@ pub enum ProxyState {
     Missing,
     /// It rejected something and keeps what it had.
     Rejecting,
-    /// It has something that it can't use yet.
+    /// It has a resource that is still warming.
     Warming,
-    /// Something is on its way, or waits.
+    /// An update is in flight or held back.
     Behind,
-    /// Nobody can tell.
+    /// Its state is unknown.
     Unknown,
-    /// It has all it should have.
+    /// It is up to date.
     Current,
 }
 
@@ -85,11 +85,11 @@ pub enum ProxyState {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct ServedType {
-    /// What Envoy's users call the type.
+    /// The common Envoy name of the type.
     pub name: String,
     /// How many resources there are for it.
     pub resources: usize,
-    /// How it does.
+    /// The state of this type at the proxy.
     pub state: ProxyState,
     /// The version it has, shortened; absent where it has none.
     pub has: Option<String>,
@@ -100,12 +100,12 @@ pub struct ServedType {
     /// What it rejected, or what it waits for.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
-    /// The object to blame for a rejection, or of which something waits, as far as it is known.
+    /// The object that caused a rejection or has a pending resource, if known.
     pub blame: Option<Subject>,
     /// What a rejection means for traffic now.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub effect: String,
-    /// What it will mean for a proxy that starts.
+    /// What a rejection will mean for a newly started proxy.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub risk: String,
 }
@@ -142,31 +142,32 @@ pub fn fleets(facts: &Facts<'_>) -> Vec<(Arc<str>, Vec<ObjectKey>)> {
     all.collect()
 }
 
-/// The Gateways that a question about proxies is about.
+/// Selects the Gateways whose proxies are queried.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Gateways {
-    /// What is empty in it may be anything.
+    /// An empty namespace or name matches any.
     key: ObjectKey,
     labels: Vec<LabelTerm>,
 }
 
 impl Gateways {
-    /// Those that `gateway` names (`namespace/name`, `namespace/`, or nothing for all) and whose labels fit `selector`.
+    /// Selects the Gateways that match `gateway` (`namespace/name`, `namespace/`, or empty for all) and the label
+    /// `selector`.
     ///
     /// # Errors
-    /// What of the selector can't be read.
+    /// When the selector can't be parsed.
     pub fn read(gateway: &str, selector: &str) -> Result<Self, String> {
         let (namespace, name) = gateway.split_once('/').unwrap_or_default();
         Ok(Self { key: ObjectKey::new(namespace, name), labels: LabelTerm::parse_all(selector)? })
     }
 
-    /// The one that is asked for by name.
+    /// The Gateway's key, if one is selected by name.
     #[must_use]
     pub fn named(&self) -> Option<&ObjectKey> {
         Some(&self.key).filter(|key| !key.name.is_empty())
     }
 
-    /// Whether one is among them. Beside its own labels it has those by which its proxies name it.
+    /// Whether a Gateway is selected. The selector sees its own labels plus the owning-Gateway labels of its proxies.
     #[must_use]
     pub fn has(&self, key: &ObjectKey, resources: &Resources) -> bool {
         let gateway = resources.gateways().get(key);
@@ -203,14 +204,14 @@ fn nobody(gateways: &[String], state: ProxyState, why: String) -> Proxy {
     }
 }
 
-/// A row for the proxies that should be there and aren't, if `connected` aren't all.
+/// A row for the missing proxies, if fewer are `connected` than desired.
 fn missing(facts: &Facts<'_>, ir_key: &str, gateways: &[String], connected: usize) -> Option<Proxy> {
     let (wanted, trouble) = match facts.infra(ir_key) {
         Some(InfraFacts { wanted, trouble, remedy, .. }) => {
             let remedy = remedy.as_ref().map(|command| format!("; `{command}` ends that")).unwrap_or_default();
             (*wanted, trouble.as_ref().map(|trouble| format!("{trouble}{remedy}")))
         }
-        // Somebody has to be there.
+        // Assume that at least one proxy is desired.
         None => (1, None),
     };
     if wanted == 0 && connected == 0 {
@@ -251,14 +252,14 @@ fn one(facts: &Facts<'_>, ir_key: &str, gateways: &[String], proxy: &ProxyFacts,
     }
 }
 
-/// Whether proxies are sent what is made for this version of Envoy. Patches of a release read the same.
+/// Whether the generated configuration targets this Envoy version. The patch version is ignored.
 #[must_use]
 pub fn is_made_for(envoy: &str) -> bool {
     let release = |version: &str| version.rsplit_once('.').map(|(release, _)| release.to_owned());
     release(envoy) == release(ENVOY_VERSION)
 }
 
-/// What of `kind` a proxy has and can't use yet, with its name.
+/// The name of a resource of `kind` that is warming at a proxy, with a description.
 fn warming(proxy: &ProxyFacts, kind: ResourceType) -> Option<(&str, String)> {
     let Some(Known::Is(admin)) = &proxy.admin else { return None };
     let (names, what) = match kind {
@@ -305,7 +306,7 @@ fn served(facts: &Facts<'_>, ir_key: &str, kind: ResourceType, proxy: &ProxyFact
         };
     }
     let object = |names: &str| names.split(' ').find_map(|name| Some(origin(facts, name)?.0));
-    // Envoy acknowledges no cluster while one is warming, so this says more than that it hasn't.
+    // Envoy ACKs no clusters while one is warming, so warming is more informative than the missing ACK.
     if let Some((name, why)) = warming(proxy, kind) {
         return ServedType { state: ProxyState::Warming, why, blame: object(name), ..known };
     }
@@ -322,7 +323,7 @@ fn served(facts: &Facts<'_>, ir_key: &str, kind: ResourceType, proxy: &ProxyFact
     ServedType { blame: held.first().and_then(|_| object(&why)), why, ..known }
 }
 
-/// What a rejection of `kind` means, where the proxy has an older version or none.
+/// The effect of a NACK of `kind` on traffic; `keeps` is whether the proxy has an older version.
 const fn effect(kind: ResourceType, keeps: bool) -> &'static str {
     match (kind, keeps) {
         (ResourceType::Cluster, true) => "requests go where they went before",
@@ -339,7 +340,7 @@ const fn effect(kind: ResourceType, keeps: bool) -> &'static str {
     }
 }
 
-/// Enough of a version to tell it from others.
+/// Shortens a version to a distinguishing prefix.
 fn short(version: &str) -> String {
     version.chars().take(8).collect()
 }

@@ -1,4 +1,4 @@
-//! What may be asked about: the kinds, by every name kubectl's users type, and one object of them.
+//! What can be queried: the kinds, under every name that kubectl users type, and a query for one object.
 
 use crate::api::kinds::ObjectKind;
 use crate::api::kubernetes::metadata::ObjectKey;
@@ -36,25 +36,26 @@ const USED: [ObjectKind; 9] = [
 ];
 
 impl Kind {
-    /// Every kind that serves or says how others do, in order.
+    /// Every kind that serves traffic or configures how others do, in order.
     pub fn all() -> impl Iterator<Item = Self> {
         let routes = RouteKind::ALL.into_iter().map(Self::Route);
         let written = WrittenKind::ALL.iter().copied().map(Self::Written);
         [Self::GatewayClass, Self::Gateway, Self::ListenerSet].into_iter().chain(routes).chain(written)
     }
 
-    /// Every kind that can be asked about, in order.
+    /// Every kind that can be queried, in order.
     pub fn every() -> impl Iterator<Item = Self> {
         Self::all().chain(USED.into_iter().map(Self::Used))
     }
 
-    /// Whether lists have its objects unasked: those of Kubernetes' own kinds are thousands, and most are about something else.
+    /// Whether lists include this kind by default. Kubernetes' own kinds have thousands of objects, most of them
+    /// unrelated.
     #[must_use]
     pub fn is_listed(self) -> bool {
         !matches!(self, Self::Used(_)) || self.group().starts_with("gateway.")
     }
 
-    /// What objects of `kind` are asked about as.
+    /// The kind used to query objects of `kind`.
     #[must_use]
     pub fn of(kind: ObjectKind) -> Option<Self> {
         Self::every().find(|candidate| candidate.row() == kind)
@@ -79,13 +80,13 @@ impl Kind {
         self.row().names().kind
     }
 
-    /// The API group it is of.
+    /// Its API group.
     #[must_use]
     pub const fn group(self) -> &'static str {
         self.row().names().group
     }
 
-    /// The resource it is in the API: its plural, in lower case.
+    /// Its API resource name: the lower-case plural.
     #[must_use]
     pub const fn plural(self) -> &'static str {
         self.row().names().plural
@@ -106,7 +107,7 @@ impl Kind {
         }
     }
 
-    /// The key of its object `name`; a namespace counts only where its objects live in one.
+    /// The key of its object `name`; the namespace is ignored for cluster-scoped kinds.
     #[must_use]
     pub fn key(self, namespace: &str, name: &str) -> ObjectKey {
         ObjectKey::new(if self.is_namespaced() { namespace } else { "" }, name)
@@ -129,14 +130,14 @@ impl Kind {
     }
 }
 
-/// One question.
+/// A request to explain one object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Question {
     /// What kind of object.
     pub kind: Kind,
-    /// Which.
+    /// Its namespace and name.
     pub key: ObjectKey,
-    /// Whether to look on behind the first broken layer.
+    /// Whether to continue past the first broken layer.
     pub all: bool,
 }
 

@@ -1,4 +1,4 @@
-//! What an archive of `kubectl gateway bundle` says of itself.
+//! The metadata of a `kubectl gateway bundle` archive.
 
 use crate::api::kubernetes::metadata::Timestamp;
 
@@ -15,7 +15,7 @@ pub struct Recording {
     pub at: Timestamp,
     /// The version of the program that made it.
     pub program: String,
-    /// The namespace that was meant where none was named.
+    /// The default namespace at the time of recording.
     pub namespace: String,
     /// The namespace of the control plane.
     pub control_plane_namespace: String,

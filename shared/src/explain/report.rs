@@ -1,6 +1,6 @@
-//! The answer to a question, as data: what `-o json` prints, what the agent sends, and what every view is drawn from.
+//! The result of `explain` as data: what `-o json` prints, what the agent sends, and what every view renders.
 //!
-//! The schema is documented in `docs/explain.md`; a change that breaks readers needs a new version.
+//! The schema is documented in `docs/explain.md`; a breaking change needs a new version.
 
 use serde::{Deserialize, Serialize};
 
@@ -19,38 +19,39 @@ pub struct Report {
     pub api_version: String,
     /// `Explanation`.
     pub kind: String,
-    /// What was asked about.
+    /// The object that was queried.
     pub object: Subject,
-    /// The answer in one word: `no` if any layer says so, else `unknown` if any does, else `yes`.
+    /// The overall verdict: `no` if any layer is `no`, else `unknown` if any is `unknown`, else `yes`.
     pub verdict: Verdict,
-    /// The five layers, in the order traffic's configuration passes them.
+    /// The five layers, in the order that configuration passes through them.
     pub layers: Vec<Layer>,
-    /// What it became, by name, in each fleet that serves it.
+    /// The names of the Envoy resources generated from it, in each fleet that serves it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub became: Vec<Became>,
-    /// The policies that count for it; of a policy, where it counts and what counts in its place.
+    /// The policies that apply to it; for a policy, where it applies and which policies override it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub policies: Vec<EffectivePolicy>,
 }
 
-/// A policy as it counts somewhere (GEP-713, "effective policy"). One that who asks may not list has no name here.
+/// A policy as it applies to some targets (GEP-713, "effective policy"). Policies that the caller may not list appear
+/// without a name.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct EffectivePolicy {
     /// The policy.
     pub policy: Subject,
-    /// What it counts for in this way: rules, listeners or Routes.
+    /// The rules, listeners or Routes that it applies to in this form.
     pub covers: Vec<String>,
-    /// The one above it that it is merged with.
+    /// The less specific policy that it is merged with.
     pub merged_with: Option<Subject>,
-    /// Those above it that don't count there.
+    /// The less specific policies that it overrides there.
     pub overrides: Vec<Subject>,
-    /// What it comes to, merged and without its targets; absent where who asks may not read that.
+    /// Its effective settings after merging, without its targets; absent if the caller may not read them.
     pub settings: Option<serde_json::Value>,
 }
 
-/// What an object became in one fleet, by the names it has in the IR and in Envoy.
+/// The IR and Envoy names of the resources generated from an object in one fleet.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -59,11 +60,11 @@ pub struct Became {
     pub fleet: String,
     /// Envoy listeners.
     pub listeners: Vec<String>,
-    /// Route configurations, which go by the names of IR listeners.
+    /// Route configurations, which are named after IR listeners.
     pub route_configurations: Vec<String>,
     /// Virtual hosts.
     pub virtual_hosts: Vec<String>,
-    /// Clusters, which go by the names of IR destinations.
+    /// Clusters, which are named after IR destinations.
     pub clusters: Vec<String>,
 }
 
@@ -80,10 +81,10 @@ pub enum LayerName {
     /// Which Envoy resources, in which version, are ready to be served?
     #[serde(rename = "snapshot")]
     Snapshot,
-    /// Which proxies took them?
+    /// Which proxies acknowledged them?
     #[serde(rename = "delivery")]
     Delivery,
-    /// Is Envoy done warming, and is anything healthy behind it?
+    /// Has Envoy finished warming, and does it have healthy endpoints?
     #[serde(rename = "warming")]
     Warming,
 }
@@ -92,7 +93,7 @@ impl LayerName {
     /// Every layer, in order.
     pub const ALL: [Self; 5] = [Self::Attachment, Self::Ir, Self::Snapshot, Self::Delivery, Self::Warming];
 
-    /// The name people read.
+    /// The display name.
     #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
@@ -105,16 +106,16 @@ impl LayerName {
     }
 }
 
-/// What a layer answers.
+/// The verdict of a layer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub enum Verdict {
     /// It is broken here.
     No,
-    /// Nobody can tell; the summary says why.
+    /// The verdict couldn't be determined; the summary says why.
     Unknown,
-    /// An earlier layer is broken, so this one wasn't looked at.
+    /// An earlier layer is broken, so this one wasn't checked.
     NotReached,
     /// All is well here.
     Yes,
@@ -127,17 +128,17 @@ pub enum Verdict {
 pub struct Layer {
     /// Which layer.
     pub name: LayerName,
-    /// What it answers.
+    /// Its verdict.
     pub verdict: Verdict,
-    /// One line: what is there or, for `no` and `unknown`, because of what.
+    /// One line: what was found or, for `no` and `unknown`, the reason.
     pub summary: String,
-    /// What the answer rests on.
+    /// The evidence for the verdict.
     pub evidence: Vec<Fact>,
-    /// What is wrong: the reasons for a `no`, worst first, and warnings beside a `yes`.
+    /// The reasons for a `no`, worst first, or the warnings that accompany a `yes`.
     pub findings: Vec<Finding>,
 }
 
-/// What is said of an object that nothing refers to.
+/// The summary for an object that nothing refers to.
 pub(super) const UNUSED: &str = "nothing that is served here refers to it";
 
 impl Layer {
@@ -159,21 +160,21 @@ impl Layer {
         Self { name, verdict: Verdict::No, summary: summary.into(), evidence: Vec::new(), findings }
     }
 
-    /// A layer nobody can answer for, because of `reason`.
+    /// A layer whose verdict is unknown because of `reason`.
     #[must_use]
     pub fn unknown(name: LayerName, reason: &str) -> Self {
         let summary = format!("unknown, because {reason}");
         Self { name, verdict: Verdict::Unknown, summary, evidence: Vec::new(), findings: Vec::new() }
     }
 
-    /// A layer behind a broken one.
+    /// A layer that follows a broken one.
     #[must_use]
     pub fn not_reached(name: LayerName) -> Self {
         let summary = "not reached (--all goes on)".to_owned();
         Self { name, verdict: Verdict::NotReached, summary, evidence: Vec::new(), findings: Vec::new() }
     }
 
-    /// Whether it holds a warning beside a `yes`.
+    /// Whether its verdict is `yes` but it has a warning.
     #[must_use]
     pub fn has_warning(&self) -> bool {
         self.verdict == Verdict::Yes && self.findings.iter().any(|finding| finding.severity != Severity::Info)
@@ -184,9 +185,9 @@ impl Layer {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Fact {
-    /// What it is about: a word.
+    /// A short label.
     pub label: String,
-    /// What is so.
+    /// What was observed.
     pub text: String,
 }
 
@@ -203,15 +204,15 @@ impl Fact {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
-    /// Something doesn't serve because of it.
+    /// It keeps something from being served.
     Error,
-    /// It serves, but not as asked.
+    /// Traffic is served, but not as configured.
     Warning,
     /// Worth knowing.
     Info,
 }
 
-/// One thing that is wrong, from the catalogue, with what is known about this case of it.
+/// One occurrence of a problem from the catalogue, with its details.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -226,17 +227,17 @@ pub struct Finding {
     pub path: Option<String>,
     /// What is wrong, in one sentence.
     pub cause: String,
-    /// What that rests on.
+    /// The evidence for it.
     pub evidence: Vec<Fact>,
-    /// The ways to mend it; the first is the likeliest.
+    /// Possible fixes, the most likely first.
     #[serde_with(skip_apply)]
     pub fix: Vec<Fix>,
-    /// Where more is said about it.
+    /// The link to its documentation.
     pub docs: String,
 }
 
 impl Report {
-    /// The report on `object`. Layers behind the first broken one are marked as not reached, unless `all` are wanted.
+    /// The report for `object`. Layers after the first broken one are marked as not reached, unless `all` is set.
     #[must_use]
     pub fn new(object: Subject, mut layers: Vec<Layer>, all: bool) -> Self {
         if !all {
@@ -267,7 +268,7 @@ impl Report {
         }
     }
 
-    /// The first fix that can be run, for the worst that is wrong.
+    /// The first executable fix, taking the most severe findings first.
     #[must_use]
     pub fn fix(&self) -> Option<&Fix> {
         let mut findings: Vec<&Finding> = self.layers.iter().flat_map(|layer| &layer.findings).collect();
@@ -275,20 +276,20 @@ impl Report {
         findings.into_iter().flat_map(|finding| &finding.fix).find(|fix| fix.action.is_some())
     }
 
-    /// Whether anything is wrong or warned of.
+    /// Whether there is any error or warning.
     #[must_use]
     pub fn has_findings(&self) -> bool {
         self.layers.iter().flat_map(|layer| &layer.findings).any(|finding| finding.severity != Severity::Info)
     }
 
-    /// The layer that stops the object: the first that is broken.
+    /// The first broken layer.
     #[must_use]
     pub fn first_broken(&self) -> Option<&Layer> {
         self.layers.iter().find(|layer| layer.verdict == Verdict::No)
     }
 }
 
-/// The Route that tests speak of.
+/// The example Route used in tests.
 #[cfg(test)]
 pub(super) fn checkout() -> Subject {
     Subject {

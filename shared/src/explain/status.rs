@@ -1,4 +1,4 @@
-//! Every object in one line each, worst first.
+//! The `status` list: one row per object, worst first.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::api::written::{Written, WrittenKind};
 use crate::resources::Resources;
 use crate::resources::decode::Finding as Remark;
 
-/// Every object that was asked for.
+/// The status of every requested object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -29,12 +29,12 @@ pub struct StatusList {
     pub kind: String,
     /// One row for each object, or for each parent of a Route; worst first.
     pub items: Vec<Row>,
-    /// What was asked for and is left out, since who asks may not read it: one sentence each.
+    /// What was requested but omitted because the caller may not read it, one sentence each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hidden: Vec<String>,
 }
 
-/// One object, as far as one parent goes.
+/// The status of one object for one parent.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -44,18 +44,18 @@ pub struct Row {
     /// The Gateway (and listener) of a Route, the class of a Gateway.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub parent: String,
-    /// Whether it serves.
+    /// Whether it serves traffic.
     pub state: State,
     /// The layer that is broken, unknown or has a warning.
     pub layer: Option<LayerName>,
     /// Why, in one line.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
-    /// The code of the finding behind it.
+    /// The code of the finding that explains the state.
     pub code: Option<String>,
 }
 
-/// How an object does, worst first.
+/// The state of an object, worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -66,18 +66,18 @@ pub enum State {
     Warning,
     /// A layer's answer isn't known.
     Unknown,
-    /// All is well as far as files can tell: no agent was asked.
+    /// No problem was found in the files; no agent was queried.
     Valid,
-    /// Every layer is well.
+    /// Every layer is healthy.
     Serving,
-    /// Nothing refers to it, so it does neither good nor harm.
+    /// Nothing refers to it, so it has no effect.
     Unused,
-    /// It is none of ours: its class belongs to another controller, and only that one knows.
+    /// Its class belongs to another controller, so its state isn't known here.
     Foreign,
 }
 
 impl State {
-    /// The symbol for it, which never stands without a word.
+    /// Its symbol, which is always shown together with a word.
     #[must_use]
     pub const fn sign(self) -> &'static str {
         match self {
@@ -89,7 +89,7 @@ impl State {
         }
     }
 
-    /// Its name, as documents write it.
+    /// Its serialized name.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -103,7 +103,7 @@ impl State {
         }
     }
 
-    /// The word for it in a row: the layer to look at, where there is one.
+    /// The word shown in a row: the layer to look at, if there is one.
     #[must_use]
     pub const fn word(self, layer: Option<LayerName>) -> &'static str {
         match (self, layer) {
@@ -116,7 +116,7 @@ impl State {
 }
 
 impl Row {
-    /// Whether nothing that proxies could say would change it. Such rows come first.
+    /// Whether no data from proxies could change this row. Such rows come first.
     #[must_use]
     pub fn is_final(&self) -> bool {
         self.state == State::Broken && self.layer <= Some(LayerName::Ir)
@@ -124,7 +124,7 @@ impl Row {
 }
 
 impl StatusList {
-    /// The same without what `filter` doesn't let through. Labels are those of `resources`.
+    /// Keeps only the rows that match `filter`. Labels are looked up in `resources`.
     #[must_use]
     pub fn only(mut self, filter: &Filter, resources: &Resources) -> Self {
         self.items.retain(|row| {
@@ -148,7 +148,7 @@ impl StatusList {
     }
 }
 
-/// The rows for what `filter` lets through.
+/// The rows for the objects that match `filter`.
 #[must_use]
 pub fn status(facts: &Facts<'_>, filter: &Filter) -> StatusList {
     let mut items = Vec::new();
@@ -185,7 +185,7 @@ pub fn status(facts: &Facts<'_>, filter: &Filter) -> StatusList {
             items.push(row(subject.clone(), parent_name, route::layers(facts, fragment, &[parent])));
         }
     }
-    // What routes refer to stands nowhere by itself, so it is listed for those who ask for it.
+    // Extension resources that routes refer to have no parent of their own, so they are only listed on request.
     let is_listed = |object: &&Arc<Written>| {
         object.id.kind != WrittenKind::Extension || !object.targets.is_empty() || !filter.objects.is_empty()
     };
@@ -209,8 +209,8 @@ pub fn status(facts: &Facts<'_>, filter: &Filter) -> StatusList {
     StatusList { api_version: API_VERSION.to_owned(), kind: "StatusList".to_owned(), items, hidden: Vec::new() }
 }
 
-/// A row for each object in the agent's files that can't be read and isn't known from before. Who asks files is told of their
-/// faults anyway.
+/// A row for each object in the agent's files that can't be read and has no earlier version. Without an agent, file
+/// faults are already reported separately.
 fn unread(facts: &Facts<'_>, filter: &Filter) -> Vec<Row> {
     if facts.live.is_none() || !filter.labels.is_empty() {
         return Vec::new();
@@ -243,7 +243,7 @@ fn parent_in_words(parent: &ParentReference, namespace: &str) -> String {
     words
 }
 
-/// The row that `layers` come to: the first that is broken, else the first with a warning, else the first unknown.
+/// Summarizes `layers` in a row: the first that is broken, else the first with a warning, else the first unknown.
 pub(super) fn row(object: Subject, parent: String, layers: &[Layer]) -> Row {
     let first = |verdict| layers.iter().find(|layer| layer.verdict == verdict);
     let foreign = catalogue::FOREIGN_CLASS.code();

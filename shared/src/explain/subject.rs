@@ -1,8 +1,8 @@
-//! One object, as everything that is said about it names it.
+//! How reports and findings identify an object.
 
 use std::fmt;
 
-/// One object, and where it is written down.
+/// An object's identity and source location.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

@@ -1,4 +1,4 @@
-//! What was decided about a route, as values: made once, read by status conditions, IR and explanation alike.
+//! The decisions about a route, as data: computed once, then used for status conditions, the IR and explanations.
 
 use std::sync::Arc;
 
@@ -45,13 +45,13 @@ impl RouteKind {
         }
     }
 
-    /// The kind of route that objects of `kind` are, if they are any.
+    /// The route kind for `kind`; `None` if it isn't a route.
     #[must_use]
     pub fn of(kind: ObjectKind) -> Option<Self> {
         Self::ALL.into_iter().find(|candidate| candidate.row() == kind)
     }
 
-    /// The kind as manifests write it.
+    /// The `kind` string used in manifests.
     #[must_use]
     pub const fn kind(self) -> &'static str {
         self.row().names().kind
@@ -63,7 +63,7 @@ impl RouteKind {
         matches!(self, Self::Http | Self::Grpc)
     }
 
-    /// What a route of this kind speaks to its backends.
+    /// The protocol that a route of this kind uses to reach its backends.
     #[must_use]
     pub const fn speaks(self) -> AppProtocol {
         match self {
@@ -75,7 +75,7 @@ impl RouteKind {
     }
 }
 
-/// Everything decided about one route, and the pieces of IR it became.
+/// The result of translating one route: all decisions about it, and its IR.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RouteFragment {
     /// What kind of route it is.
@@ -88,7 +88,7 @@ pub struct RouteFragment {
     pub created: Option<Timestamp>,
     /// One decision for each `spec.parentRefs` entry, in order.
     pub parents: Vec<ParentDecision>,
-    /// What became of the policies on it and on its backends, in their order.
+    /// The decisions about policies that target the route or its backends, in policy order.
     pub policies: Vec<PolicyDecision>,
 }
 
@@ -97,9 +97,9 @@ pub struct RouteFragment {
 pub struct ParentDecision {
     /// The reference as written.
     pub parent: ParentReference,
-    /// Its place in `spec.parentRefs`.
+    /// Its index in `spec.parentRefs`.
     pub index: usize,
-    /// Whose parent it is, and which listeners it meets there.
+    /// Whether the parent is ours and, if so, the decision for each of its listeners.
     pub outcome: ParentOutcome,
     /// What is wrong with the route's rules under this parent.
     pub faults: Vec<RouteFault>,
@@ -109,12 +109,12 @@ pub struct ParentDecision {
     pub rules: usize,
 }
 
-/// Whether a parentRef leads to a Gateway of ours.
+/// Whether a parentRef resolves to a Gateway that we manage.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ParentOutcome {
     /// The reference names a kind that isn't a parent we serve. No status is written for it.
     ForeignKind,
-    /// There is no such ListenerSet, or its Gateway doesn't take it. No status is written for it.
+    /// The ListenerSet doesn't exist, or its Gateway doesn't allow it. No status is written for it.
     UnattachedSet {
         /// The ListenerSet it names.
         set: ObjectKey,
@@ -140,7 +140,7 @@ pub enum ParentOutcome {
     Ours {
         /// The Gateway or ListenerSet it names.
         parent: Parent,
-        /// That Gateway, or the one the ListenerSet adds to.
+        /// That Gateway, or the ListenerSet's parent Gateway.
         gateway: ObjectKey,
         /// The key of the fleet that serves it.
         ir_key: Arc<str>,
@@ -158,21 +158,21 @@ pub struct ListenerDecision {
     pub port: i32,
     /// The listener's name in the IR.
     pub ir_name: Arc<str>,
-    /// What came of it.
+    /// Whether the route attached and, if not, why.
     pub outcome: ListenerOutcome,
-    /// The rules that are closed there, in order: a policy covers them that can't be enforced.
+    /// The rules that fail closed on this listener because a policy that covers them can't be enforced, in order.
     pub closed: Vec<ClosedRule>,
-    /// For each rule the policies that count for it there; empty where no rule has any.
+    /// The effective policies of each rule on this listener; empty if no rule has any.
     pub policies: Vec<RulePolicies>,
-    /// The clusters it shares with others there (`mergeBackends`).
+    /// The clusters the route shares with other routes on this listener (`mergeBackends`).
     pub clusters: Vec<Arc<BackendCluster>>,
 }
 
-/// The policies that count for one rule at one listener, at most one of each kind.
+/// The effective policies of one rule on one listener, at most one of each kind.
 pub type RulePolicies = Vec<Arc<Applied>>;
 
 impl ListenerDecision {
-    /// Whether the listener takes the route.
+    /// Whether the route is attached to the listener.
     #[must_use]
     pub const fn is_attached(&self) -> bool {
         matches!(self.outcome, ListenerOutcome::Attached { .. })
@@ -182,57 +182,57 @@ impl ListenerDecision {
 /// A rule that is closed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClosedRule {
-    /// Its place among the rules of the route.
+    /// Its index among the rules of the route.
     pub rule: usize,
     /// Why.
     pub because: Closing,
 }
 
-/// What came of one route meeting one listener: the first check that fails, or attachment.
+/// The result of attaching one route to one listener: the first check that fails, or success.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ListenerOutcome {
-    /// The route has not the one rule that a route of its kind must have: it isn't looked into any further.
+    /// The route's kind requires exactly one rule and it has a different number. No further checks are made.
     NotOneRule {
         /// How many rules it has.
         rules: usize,
     },
-    /// None of its rules can be used. (An HTTPRoute is attached nevertheless, and answers for itself.)
+    /// None of its rules can be used. (An HTTPRoute still attaches in this case, and responds directly.)
     NoUsableRule,
     /// The parentRef's `sectionName` names another listener.
     OtherSection,
-    /// The parentRef's `port` is another one.
+    /// The parentRef's `port` isn't the listener's port.
     OtherPort,
-    /// The listener doesn't take this kind of route.
+    /// The listener doesn't allow this kind of route.
     KindNotAllowed {
-        /// The kinds it takes.
+        /// The kinds it allows.
         allowed: Vec<String>,
     },
-    /// The listener doesn't take routes of this namespace.
+    /// The listener doesn't allow routes from this namespace.
     NamespaceNotAllowed {
-        /// What it takes, as `allowedRoutes.namespaces` says it: `Same`, `None`, or the selector.
+        /// Its `allowedRoutes.namespaces` setting: `Same`, `None`, or the selector.
         allowed: String,
     },
-    /// The hostnames of route and listener have nothing in common, or what they have in common belongs to another listener.
+    /// The hostnames of the route and the listener don't intersect, or the intersection belongs to another listener.
     NoHostname {
-        /// The listener's hostname; none means every name.
+        /// The listener's hostname; `None` matches every hostname.
         listener: Option<String>,
-        /// The IR name of the listener that has what they have in common.
+        /// The IR name of the listener that the intersection belongs to.
         left_to: Option<Arc<str>>,
     },
     /// The route is attached.
     Attached {
-        /// The names it is attached for, in order. `*` stands for every name.
+        /// The hostnames it is attached for, sorted. `*` matches every hostname.
         hostnames: Vec<String>,
-        /// Whether the listener is itself fit to serve; where it isn't, the route is attached and has no IR.
+        /// Whether the listener is ready. If not, the route is attached but has no IR.
         listener_ready: bool,
         /// The IR routes an HTTP route became on this listener, before they are sorted by precedence.
         routes: Vec<Arc<IrRoute>>,
-        /// The IR route a TLS, TCP or UDP route became. Which of them a listener serves, assembly tells.
+        /// The IR route of a TLS, TCP or UDP route. Assembly decides which of these a listener serves.
         layer4: Option<Layer4Route>,
     },
 }
 
-/// The condition of a route that a fault speaks through.
+/// The route condition that reports a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum FaultCondition {
     /// `Accepted`: the rule can't be used as it stands.
@@ -248,12 +248,12 @@ pub enum FaultCondition {
 pub struct RouteFault {
     /// The condition it makes false.
     pub condition: FaultCondition,
-    /// Where, with which reason, and in which words.
+    /// The field path, reason and message.
     pub diagnostic: Diagnostic,
 }
 
 impl ParentDecision {
-    /// What was decided about each listener of the parent, where it is ours.
+    /// The decision for each listener of the parent; empty if the parent isn't ours.
     #[must_use]
     pub fn met(&self) -> &[ListenerDecision] {
         match &self.outcome {
@@ -262,7 +262,7 @@ impl ParentDecision {
         }
     }
 
-    /// The listeners it is attached to, with the names, whether they are ready, and the IR routes.
+    /// The listeners the route is attached to, each with its hostnames and IR routes.
     pub fn attachments(&self) -> impl Iterator<Item = (&ListenerDecision, &[String], &[Arc<IrRoute>])> {
         let listeners = match &self.outcome {
             ParentOutcome::Ours { listeners, .. } => listeners.as_slice(),
@@ -278,7 +278,7 @@ impl ParentDecision {
 }
 
 impl ParentDecision {
-    /// The IR routes below HTTP it became, one for each listener that is ready.
+    /// Its TCP and UDP IR routes, one for each ready listener.
     pub fn below_http(&self) -> impl Iterator<Item = (&ListenerDecision, &Layer4Route)> {
         let listeners = match &self.outcome {
             ParentOutcome::Ours { listeners, .. } => listeners.as_slice(),
@@ -300,7 +300,7 @@ impl RouteFragment {
         })
     }
 
-    /// Takes over the IR routes of `old` that came out equal, so that what is made from them is kept too.
+    /// Reuses the `Arc`s of IR routes that are unchanged from `old`, so that results derived from them stay cached.
     pub(super) fn keep_equal_pieces(&mut self, old: &Self) {
         for (parent, old_parent) in self.parents.iter_mut().zip(&old.parents) {
             let (ParentOutcome::Ours { listeners, .. }, ParentOutcome::Ours { listeners: old_listeners, .. }) =

@@ -1,4 +1,4 @@
-//! IP families of listeners, and the addresses that stand for all of one.
+//! IP families of listeners, and their wildcard addresses.
 
 use crate::api::envoy_proxy::{EnvoyProxy, IpFamily};
 
@@ -7,8 +7,8 @@ pub(super) fn of(envoy_proxy: Option<&EnvoyProxy>) -> Option<IpFamily> {
     envoy_proxy.and_then(|proxy| proxy.spec.ip_family)
 }
 
-/// The address a listener binds to take connections to any address of the family. IPv4 is the default; the IPv6 address
-/// takes IPv4 as well where both are wanted.
+/// The wildcard address that a listener of this family binds to. IPv4 is the default; for dual stack, the IPv6 address
+/// also accepts IPv4.
 pub(super) const fn any_address(family: Option<IpFamily>) -> &'static str {
     match family {
         Some(IpFamily::Ipv6 | IpFamily::DualStack) => "::",

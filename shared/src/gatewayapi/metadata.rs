@@ -4,10 +4,10 @@ use crate::api::kubernetes::metadata::{Object, ObjectMeta};
 use crate::ir::form::map_entry::MapEntry;
 use crate::ir::metadata::ResourceMetadata;
 
-/// Annotations with this prefix are meant for Envoy, and get there without it.
+/// Annotations with this prefix are passed to Envoy, with the prefix removed.
 const PREFIX: &str = "gateway.envoyproxy.io/";
 
-/// The object's name and annotations, with the rule, listener or port of it that is meant.
+/// The object's name and annotations; `section` names a rule, listener or port within it.
 #[must_use]
 pub(super) fn resource_metadata<T: Object>(object: &T, section: Option<String>) -> ResourceMetadata {
     let ObjectMeta { name, namespace, annotations, .. } = object.metadata();

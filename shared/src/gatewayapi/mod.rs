@@ -1,9 +1,10 @@
-//! From objects to decisions and intermediate representation.
+//! Translates Kubernetes objects into decisions and the intermediate representation (IR).
 //!
-//! A *fleet* is what shares one IR key: one Gateway, or with `mergeGateways` all Gateways of a class. Fleets are made
-//! first, from Gateways alone; then each route meets the listeners of the fleets; then assembly puts the routes' pieces
-//! into their fleet's listeners. Each piece is made by a function that reaches other objects through a [`engine::view::View`]
-//! alone, which notes what it looked up, so that a piece is made again only when an answer changed.
+//! A *fleet* is the Gateways that share one IR key: one Gateway, or with `mergeGateways` all Gateways of a class.
+//! Fleets are translated first, from Gateways alone. Then each route is attached to the fleets' listeners, and assembly
+//! inserts the routes' IR into those listeners. Each fleet and route is translated by a function that reads other
+//! objects only through a [`engine::view::View`], which records the look-ups, so that it is translated again only when
+//! one of their results changes.
 
 pub mod attachment;
 pub mod backends;

@@ -1,4 +1,4 @@
-//! What listeners stand in and routes name as their parent: a Gateway, or a ListenerSet that adds listeners to one.
+//! An object that defines listeners and that routes name as their parent: a Gateway or a ListenerSet.
 
 use std::fmt;
 
@@ -18,7 +18,7 @@ pub enum ParentKind {
 }
 
 impl ParentKind {
-    /// The kind as manifests write it.
+    /// The `kind` string used in manifests.
     #[must_use]
     pub const fn kind(self) -> &'static str {
         match self {
@@ -27,7 +27,7 @@ impl ParentKind {
         }
     }
 
-    /// The same as what a policy is attached to.
+    /// This kind as a policy target kind.
     #[must_use]
     pub const fn target(self) -> TargetKind {
         match self {
@@ -59,7 +59,8 @@ impl Parent {
         Self { kind: ParentKind::ListenerSet, key }
     }
 
-    /// What a reference of an object in `namespace` names; none where it is of a kind without listeners.
+    /// The parent named by a parentRef of an object in `namespace`; `None` if it is neither a Gateway nor a
+    /// ListenerSet.
     #[must_use]
     pub fn named(reference: &ParentReference, namespace: &str) -> Option<Self> {
         let kinds = [ParentKind::Gateway, ParentKind::ListenerSet];
@@ -68,7 +69,7 @@ impl Parent {
         (reference.group() == Gateway::GROUP).then_some(Self { kind, key })
     }
 
-    /// The object, or one of its listeners, as statuses of policies name it.
+    /// The object, or one of its listeners, as an ancestorRef in policy status.
     #[must_use]
     pub fn ancestor(&self, section: Option<&str>) -> ParentReference {
         crate::gatewayapi::policies::attachment::decision::ancestor(self.kind.kind(), &self.key, section)

@@ -1,4 +1,4 @@
-//! Whether a reference may cross namespaces: ReferenceGrants, asked from the side of the one who refers.
+//! Checks cross-namespace references against ReferenceGrants.
 
 use super::engine::view::View;
 use super::parent::Parent;
@@ -6,7 +6,7 @@ use crate::api::gateway_api::gateway::Gateway;
 use crate::api::gateway_api::reference_grant::ReferenceGrant;
 use crate::api::kubernetes::metadata::Object as _;
 
-/// Who refers.
+/// The source of a reference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReferenceFrom<'a> {
     /// API group.
@@ -23,7 +23,7 @@ impl<'a> From<&'a Parent> for ReferenceFrom<'a> {
     }
 }
 
-/// What is referred to.
+/// The target of a reference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReferenceTo<'a> {
     /// API group; empty for the core group.

@@ -1,4 +1,4 @@
-//! Bodies of responses that proxies give themselves: written in place, or in a ConfigMap beside who asks for it.
+//! Bodies of responses that the proxy generates itself: inline, or in a ConfigMap in the referrer's namespace.
 
 use crate::api::backend_traffic_policy::response_override::{CustomResponseBody, ResponseValueType};
 use crate::api::kubernetes::config_map::ConfigMap;
@@ -11,12 +11,12 @@ use crate::values::substitution_format::check_body_format;
 /// The key of a ConfigMap that holds a body.
 const KEY: &str = "response.body";
 
-/// The body, if there is any; a ConfigMap has it under its own key, or else under the first one. `namespace` is where who
-/// asks for it is.
+/// The body, if any. A ConfigMap holds it under `response.body`, or else under its first key. `namespace` is the
+/// referrer's.
 ///
 /// # Errors
-/// With this `reason`, when the ConfigMap isn't there or is empty, or when the proxy can't read the body: it fills in
-/// commands such as `%RESPONSE_CODE%`. The path begins at the body.
+/// With this `reason`, when the ConfigMap is missing or empty, or when the body isn't a valid format string: Envoy
+/// substitutes command operators such as `%RESPONSE_CODE%`. The path is relative to the body.
 pub(super) fn response_body(
     view: &View<'_>,
     namespace: &str,

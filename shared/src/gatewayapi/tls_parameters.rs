@@ -1,11 +1,11 @@
-//! Names in TLS settings that Envoy doesn't have, as faults of the object that says them.
+//! Reports TLS ciphers, curves and signature algorithms that Envoy doesn't support as faults.
 
 use crate::config::Config;
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::values::tls_parameters::{self, Unknown};
 
-/// The first of them, seen from the settings. Of curves and signatures only where `config` wants to know: Envoy Gateway looks at
-/// ciphers alone.
+/// The first unsupported name, with a path relative to the TLS settings. Curves and signature algorithms are checked
+/// only if `config` is strict: Envoy Gateway checks only ciphers.
 pub(in crate::gatewayapi) fn fault(
     config: &Config,
     ciphers: &[String],

@@ -1,4 +1,4 @@
-//! Translation from top to bottom: what changed, the classes, the fleets, the routes, and putting them together.
+//! The top level of translation: finds what changed, translates classes, fleets and routes, and assembles the result.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,7 +31,7 @@ use crate::ir::xds::GlobalResources;
 use crate::resources::externals::Wanted;
 use crate::resources::{Read, ReadKind, Resources};
 
-/// What all objects together became. A copy is cheap.
+/// The result of translating all objects. Cloning is cheap.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Translation {
     /// Every GatewayClass that names our controller, by name.
@@ -40,15 +40,15 @@ pub struct Translation {
     pub fleets: BTreeMap<Arc<str>, Arc<Fleet>>,
     /// Every route, ours or not, with all that was decided about it.
     pub routes: OrdMap<RouteId, Arc<RouteFragment>>,
-    /// Which of them decided about which policy.
+    /// Which fleets and routes decided about each policy.
     pub policies: PolicyIndex,
-    /// What assembly found out about each listener, by its IR name.
+    /// The summary of each listener, by its IR name.
     pub listeners: BTreeMap<Arc<str>, ListenerSummary>,
     /// The XdsIR of every fleet, by IR key.
     pub xds: BTreeMap<Arc<str>, Arc<ir::xds::Xds>>,
     /// The keys under which Gateways without a class may have had a fleet.
     pub unclassed: BTreeSet<Arc<str>>,
-    /// Who has to be asked for what objects don't tell. The answers are part of the next input.
+    /// The OIDC discovery documents and Wasm modules that have to be fetched. The results are part of the next input.
     pub wanted: Wanted,
 }
 
@@ -58,9 +58,10 @@ impl Translation {
         self.fleets.iter().map(|(key, fleet)| (key, &fleet.infra))
     }
 
-    /// Whether what the fleet `key` has stays as it is (design §6 rules 3 and 25). So it is when none of its Gateways can
-    /// be used, or one misses its settings; and, where it is in no plan any more, when that may be the doing of a fault:
-    /// its Gateway has no class, or its class doesn't say whether Gateways are merged, which fleets are named by.
+    /// Whether the fleet `key` keeps its current configuration (design §6 rules 3 and 25). It does if none of its
+    /// Gateways can be used, or one's EnvoyProxy is missing. A fleet that is no longer planned is also kept if a fault
+    /// may be the cause: its Gateway has no class, or it is unknown whether the class merges Gateways, which determines
+    /// fleet names.
     #[must_use]
     pub fn keeps(&self, key: &str) -> bool {
         if let Some(fleet) = self.fleets.get(key) {
@@ -97,7 +98,7 @@ impl Translation {
     }
 }
 
-/// What is kept between translations, for one [`Config`].
+/// The state kept between translations, for one [`Config`].
 #[derive(Clone, Debug, Default)]
 pub struct Cache {
     resources: Resources,
@@ -108,7 +109,7 @@ pub struct Cache {
     last: Translation,
 }
 
-/// Translates `resources`, making again only what depends on something that changed since the last call with `cache`.
+/// Translates `resources`, recomputing only what depends on something that changed since the last call with `cache`.
 /// The result is the same as with an empty cache.
 pub fn translate(resources: &Resources, config: &Config, cache: &mut Cache) -> Translation {
     let mut changed = cache.resources.changed_reads(resources);
@@ -123,8 +124,8 @@ pub fn translate(resources: &Resources, config: &Config, cache: &mut Cache) -> T
     translation
 }
 
-/// Makes the fleets that are new or depend on something that changed. A Gateway whose routes have to look again is
-/// added to what `changed`; one that comes out as it was is not.
+/// Translates the fleets that are new or have changed inputs. A Gateway whose context changed is added to `changed`, so
+/// that its routes are translated again.
 fn update_fleets(
     resources: &Resources,
     config: &Config,
@@ -168,13 +169,13 @@ fn update_fleets(
     forget_gone_fleets(&plans, changed, cache);
 }
 
-/// What a plan itself was made from.
+/// The look-ups that the plan itself depends on.
 fn plan_reads(plan: &FleetPlan) -> impl Iterator<Item = Read> {
     let gateways = plan.gateways.iter().map(|gateway| Read::new(ReadKind::Object(Gateway::ROW), gateway.key()));
     let parameters = plan.class.parameters().map(|key| Read::new(ReadKind::Object(EnvoyProxy::ROW), key));
     let class = [ReadKind::Object(GatewayClass::ROW), ReadKind::GatewaysOfClass]
         .map(|kind| Read::named(kind, &plan.class.name));
-    // A fleet of one Gateway doesn't care which others its class has.
+    // An unmerged fleet doesn't depend on the other Gateways of its class.
     let merged = plan.class.merge_gateways;
     gateways
         .chain(parameters)
@@ -202,7 +203,7 @@ fn forget_gone_fleets(plans: &[FleetPlan], changed: &mut FxHashSet<Read>, cache:
     });
 }
 
-/// Makes the routes that are new, changed, or depend on something that changed, and moves their pieces in the assembly.
+/// Translates the routes that are new, changed, or have changed inputs, and updates their entries in the assembly.
 fn update_routes(
     resources: &Resources,
     config: &Config,
@@ -231,7 +232,7 @@ fn update_routes(
             continue;
         };
         let reads = view.into_reads();
-        // Equal, and shared with everything else that is kept by it.
+        // The keys are equal; this shares the allocation with everything else stored under this key.
         fragment.key = id.key.clone();
         if let Some(old) = old {
             if *old == fragment {
@@ -251,7 +252,7 @@ fn update_routes(
     }
 }
 
-/// Makes one route; `None` when there is no such route any more.
+/// Translates one route; `None` if it no longer exists.
 fn route_fragment(view: &View<'_>, resources: &Resources, id: &RouteId) -> Option<RouteFragment> {
     let RouteId { kind, key } = id;
     match kind {
@@ -272,7 +273,7 @@ fn keeps_order(attachments: &Attachments, fragment: &RouteFragment, listener: &s
         .any(|context| context.preserves_route_order())
 }
 
-/// Puts the routes into the frames of their fleets. A fleet none of whose parts changed keeps its XdsIR.
+/// Adds the routes to their fleets' XdsIR. An unchanged fleet keeps its previous XdsIR.
 fn assemble(
     classes: BTreeMap<Arc<str>, ClassDecision>,
     unclassed: BTreeSet<Arc<str>>,
@@ -308,7 +309,7 @@ fn assemble(
     Translation { classes, fleets, routes, policies, listeners, xds, unclassed, wanted }
 }
 
-/// The frame of a fleet with the routes of its listeners in place.
+/// The XdsIR of a fleet with its listeners' routes added.
 fn with_routes(fleet: &Fleet, assembly: &Assembly) -> ir::xds::Xds {
     let mut xds = (*fleet.frame).clone();
     for listener in &mut xds.http {
@@ -336,7 +337,7 @@ fn with_routes(fleet: &Fleet, assembly: &Assembly) -> ir::xds::Xds {
     xds
 }
 
-/// Takes the proxies' certificate from a fleet that calls no service of the control plane.
+/// Removes the proxies' client certificate from a fleet that calls no control plane service.
 fn keep_client_certificate_if_used(xds: &mut ir::xds::Xds, assembly: &Assembly) {
     let Some(global) = &mut xds.global_resources else { return };
     if !xds.http.iter().any(|listener| assembly.calls_control_plane(&listener.core.name)) {
@@ -347,7 +348,7 @@ fn keep_client_certificate_if_used(xds: &mut ir::xds::Xds, assembly: &Assembly) 
     }
 }
 
-/// The clusters that routes share, as far as a route leads to them that is served, with what the Gateway wants of backends.
+/// The shared clusters that served routes refer to, with the Gateway's BackendTrafficPolicy applied.
 fn shared_clusters(fleet: &Fleet, assembly: &Assembly, xds: &ir::xds::Xds) -> Vec<BackendCluster> {
     let clusters = assembly.clusters(xds.listeners().map(|listener| listener.name.as_str()));
     if clusters.is_empty() {
@@ -360,7 +361,7 @@ fn shared_clusters(fleet: &Fleet, assembly: &Assembly, xds: &ir::xds::Xds) -> Ve
     let destinations = http.chain(tcp).chain(udp);
     let used: FxHashSet<&Arc<str>> =
         destinations.flat_map(|destination| &destination.backend_cluster_refs).map(|shared| &shared.name).collect();
-    // Gateways whose backends are merged aren't merged themselves.
+    // `mergeBackends` excludes `mergeGateways`, so the fleet has only one Gateway.
     let traffic = fleet.gateways.first().and_then(|gateway| gateway.traffic.as_ref());
     let served = clusters.into_iter().filter(|cluster| used.contains(&cluster.name));
     let with_traffic = served.map(|cluster| {

@@ -1,4 +1,4 @@
-//! What of an EnvoyProxy shows to be wrong only when proxies are made by it: changes of the bootstrap, and patches of objects.
+//! Faults of an EnvoyProxy that only rendering reveals: in bootstrap overrides and object patches.
 
 use serde_json::json;
 
@@ -11,7 +11,7 @@ use crate::diagnostic::Diagnostic;
 use crate::ir::infra::Infra;
 use crate::reading::read;
 
-/// Why the proxies of a fleet can't be what its EnvoyProxy asks for. Paths begin at the InfraIR.
+/// Why a fleet can't be rendered as its EnvoyProxy specifies. Paths begin at the InfraIR.
 #[must_use]
 pub fn faults(infra: &Infra, config: &Config) -> Vec<Diagnostic> {
     let Some(fleet) = infra.proxy.as_ref().filter(|_| !config.infra_remotely_managed) else { return Vec::new() };
@@ -25,7 +25,7 @@ pub fn faults(infra: &Infra, config: &Config) -> Vec<Diagnostic> {
             .map(|fault| fault.within("spec").within("config").within("proxy"))
             .collect();
     }
-    // Of the configuration file only this decides what there is to patch.
+    // The deploy mode is the only setting of the configuration file that affects what is patched.
     let mode = if config.gateway_namespace_mode { "GatewayNamespace" } else { "ControllerNamespace" };
     let file = json!({"provider": {"type": "Kubernetes", "kubernetes": {"deploy": {"type": mode}}}});
     let settings = Settings {

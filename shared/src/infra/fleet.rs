@@ -1,4 +1,4 @@
-//! One fleet as it is to be rendered: what its IR says, with every default filled in.
+//! One fleet ready for rendering: its IR with all defaults filled in.
 
 use std::collections::BTreeMap;
 
@@ -14,22 +14,22 @@ use crate::names::{self, FLEET_LABELS, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME
 /// The reason of every fault found here.
 pub(super) const INVALID: &str = "Invalid";
 
-/// The Gateway that a generated object belongs to, as the Gateway API wants it (GEP-1762).
+/// The label that names the Gateway of a generated object, as the Gateway API requires (GEP-1762).
 const GATEWAY_NAME: &str = "gateway.networking.k8s.io/gateway-name";
 
 /// One fleet as it is to be rendered.
 pub(super) struct Fleet<'a> {
     /// The fleet.
     pub(super) proxy: &'a ProxyInfra,
-    /// How its proxies look and run.
+    /// Its EnvoyProxy spec.
     pub(super) spec: EnvoyProxySpec,
-    /// What is said of its Kubernetes objects.
+    /// The settings of its Kubernetes objects.
     pub(super) kubernetes: EnvoyProxyKubernetesProvider,
-    /// What is known of the control plane.
+    /// The control plane's settings.
     pub(super) settings: &'a Settings,
     /// Whether it runs in the namespace of its Gateway.
     pub(super) in_gateway_namespace: bool,
-    /// What its objects are called where they aren't given a name.
+    /// The default name of its objects.
     pub(super) name: String,
     /// The namespace of its objects.
     pub(super) namespace: String,
@@ -41,7 +41,7 @@ impl<'a> Fleet<'a> {
     /// The fleet that `proxy` describes.
     ///
     /// # Errors
-    /// When it isn't meant for Kubernetes or nobody owns it.
+    /// When its provider isn't Kubernetes or it has no owner labels.
     pub(super) fn new(proxy: &'a ProxyInfra, settings: &'a Settings) -> Result<Self, Diagnostic> {
         let spec = proxy.config.as_ref().map(|config| config.spec.clone()).unwrap_or_default();
         let provider = spec.provider.as_ref();
@@ -96,26 +96,26 @@ impl<'a> Fleet<'a> {
         self.labels_with(&self.metadata.labels)
     }
 
-    /// The labels that select its pods whatever labels its owner adds: a workload's selector can't be changed.
+    /// The selector labels of its pods. They exclude custom labels, because a workload's selector is immutable.
     pub(super) fn selector_labels(&self) -> BTreeMap<String, String> {
         let owner = |name: &str| [OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, OWNING_GATEWAY_CLASS].contains(&name);
         let kept = self.metadata.labels.iter().filter(|(name, _)| owner(name));
         self.labels_with(&kept.map(|(name, value)| (name.clone(), value.clone())).collect())
     }
 
-    /// What selects its pods.
+    /// The selector of its pods.
     pub(super) fn selector(&self) -> LabelSelector {
         LabelSelector { match_labels: Some(self.selector_labels()), match_expressions: None }
     }
 
-    /// The labels of its pods, of which `said` are asked for.
+    /// The labels of its pods, including the custom labels `said`.
     pub(super) fn pod_labels(&self, said: &BTreeMap<String, String>) -> BTreeMap<String, String> {
         let mut labels = self.metadata.labels.clone();
         labels.extend(said.iter().map(|(name, value)| (name.clone(), value.clone())));
         self.labels_with(&labels)
     }
 
-    /// The labels of every fleet, with `more` over them.
+    /// The labels common to all fleets, overridden by `more`.
     fn labels_with(&self, more: &BTreeMap<String, String>) -> BTreeMap<String, String> {
         let mut labels: BTreeMap<String, String> =
             FLEET_LABELS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
@@ -132,7 +132,7 @@ impl<'a> Fleet<'a> {
         said.unwrap_or(&self.name).clone()
     }
 
-    /// The name its Envoys give for the cluster they belong to: the IR key.
+    /// The `--service-cluster` of its Envoys: the IR key.
     pub(super) fn service_cluster(&self) -> String {
         let ProxyInfra { name, namespace, .. } = self.proxy;
         if self.in_gateway_namespace { format!("{namespace}/{name}") } else { name.clone() }
@@ -151,12 +151,12 @@ fn nobody_owns(labels: &BTreeMap<String, String>) -> bool {
     (absent(OWNING_GATEWAY_NAME) || absent(OWNING_GATEWAY_NAMESPACE)) && absent(OWNING_GATEWAY_CLASS)
 }
 
-/// A map, or nothing where it holds nothing.
+/// The map, or `None` if it is empty.
 pub(super) fn some_if_any(map: BTreeMap<String, String>) -> Option<BTreeMap<String, String>> {
     (!map.is_empty()).then_some(map)
 }
 
-/// A Deployment is made where neither it nor a DaemonSet is asked for.
+/// Defaults to a Deployment if neither a Deployment nor a DaemonSet is configured.
 fn with_defaults(mut kubernetes: EnvoyProxyKubernetesProvider) -> EnvoyProxyKubernetesProvider {
     if kubernetes.envoy_daemon_set.is_none() {
         kubernetes.envoy_deployment.get_or_insert_default();

@@ -1,4 +1,4 @@
-//! What a fleet is made of outside of xDS: the bootstrap of its Envoys and, for Kubernetes, its objects.
+//! A fleet's infrastructure: the bootstrap of its Envoys and, on Kubernetes, its objects.
 
 pub mod bootstrap;
 pub mod faults;

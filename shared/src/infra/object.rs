@@ -5,31 +5,31 @@ use serde_json::Value;
 /// The kinds of objects a fleet is made of, in the order they are applied (design §6 rule 24).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum InfraKind {
-    /// Who its pods are.
+    /// The identity of its pods.
     ServiceAccount,
-    /// The documents its Envoys read from disk.
+    /// The SDS files its Envoys read from disk.
     ConfigMap,
-    /// Its pods, so many.
+    /// Its pods, as a number of replicas.
     Deployment,
-    /// Its pods, one a node.
+    /// Its pods, one per node.
     DaemonSet,
     /// Where clients reach it.
     Service,
-    /// How many pods there are, by load.
+    /// Scales its pods by load.
     HorizontalPodAutoscaler,
-    /// How many pods may be missing.
+    /// Limits how many pods may be unavailable.
     PodDisruptionBudget,
 }
 
 /// One object of a fleet, ready to be applied.
 #[derive(Clone, Debug, PartialEq)]
 pub struct InfraObject {
-    /// What it is.
+    /// Its kind.
     pub kind: InfraKind,
     /// Its namespace.
     pub namespace: String,
     /// Its name.
     pub name: String,
-    /// All of it: apiVersion, kind, metadata and the rest. Owner references are added by who applies it.
+    /// The whole manifest. The code that applies it adds owner references.
     pub content: Value,
 }

@@ -1,4 +1,4 @@
-//! The last step of every object: what its owner patches over it.
+//! The last step in rendering an object: applying the user's patch.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::Serialize;
@@ -12,15 +12,15 @@ use crate::infra::object::{InfraKind, InfraObject};
 use crate::reading::read;
 use crate::strategic_merge::{self, Shape};
 
-/// A patch, and where it stands.
+/// A patch and its location in the configuration.
 pub(super) struct Patch<'a> {
-    /// What it says.
+    /// The patch.
     pub(super) said: &'a KubernetesPatchSpec,
     /// The field of the Kubernetes provider that holds it.
     pub(super) field: &'static str,
-    /// What that provider is in, from the inside out.
+    /// The fields that enclose that provider, innermost first.
     pub(super) provider_in: &'static [&'static str],
-    /// How strategic merges go.
+    /// The merge keys for a strategic merge.
     pub(super) shape: &'static Shape,
 }
 
@@ -33,10 +33,10 @@ impl Patch<'_> {
     }
 }
 
-/// The finished object: patched, and read again as its type, so that a patch can't bring fields no API server knows.
+/// Patches the object and parses it again as its type, so that a patch can't add fields unknown to the API server.
 ///
 /// # Errors
-/// When the patch can't be applied, or something else comes of it than an object of this kind in this namespace.
+/// When the patch can't be applied, or the result isn't an object of this kind in this namespace.
 pub(super) fn finished<T>(
     kind: InfraKind,
     object: &T,

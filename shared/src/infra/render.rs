@@ -67,7 +67,7 @@ fn each(fleet: &Fleet<'_>) -> Vec<Result<InfraObject, Vec<Diagnostic>>> {
         let patch = patch(said.patch.as_ref(), "envoyService", &SERVICE);
         objects.push(finished(InfraKind::Service, &service(fleet, said), patch.as_ref()));
     }
-    // Load can't change the number of nodes, so a DaemonSet has no autoscaler.
+    // A DaemonSet can't be scaled, so it has no autoscaler.
     if let (Some(said), Some(deployment)) = (envoy_hpa, envoy_deployment) {
         let patch = patch(said.patch.as_ref(), "envoyHpa", &AUTOSCALER);
         let object = autoscaler(fleet, deployment, said);

@@ -1,28 +1,28 @@
-//! What rendering needs to know of the control plane.
+//! The control plane settings that rendering needs.
 
 use std::sync::Arc;
 
 use crate::api::envoy_gateway::EnvoyGateway;
 use crate::api::envoy_gateway::provider::EnvoyGatewayKubernetesProvider;
 
-/// What rendering needs to know of the control plane.
+/// The control plane settings that rendering needs.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Settings {
-    /// The configuration file, for what it says of shutdown manager, deploy mode, rate limit and proxies.
+    /// The configuration file, for its shutdown manager, deploy mode, rate limit and proxy settings.
     pub file: Arc<EnvoyGateway>,
     /// The namespace the control plane runs in, and by default its fleets.
     pub controller_namespace: String,
     /// The cluster's DNS domain.
     pub dns_domain: String,
-    /// The image of the shutdown manager where the configuration names none: the control plane's own.
+    /// The default image of the shutdown manager: the control plane's own.
     pub shutdown_manager_image: String,
-    /// The authority (PEM) that signs the xDS server's certificate, key `ca.crt` of the Secret `envoy`. Fleets in
-    /// their Gateways' namespaces get a copy, since they can't mount that Secret; `None` while nobody knows it.
+    /// The CA certificate (PEM) of the xDS server, key `ca.crt` of the Secret `envoy`. Fleets in their Gateways'
+    /// namespaces get a copy, since they can't mount that Secret. `None` until it is known.
     pub ca_certificate: Option<Arc<str>>,
 }
 
 impl Settings {
-    /// What the configuration says of the cluster.
+    /// The Kubernetes provider settings.
     fn kubernetes(&self) -> Option<&EnvoyGatewayKubernetesProvider> {
         self.file.provider.as_ref()?.kubernetes.as_ref()
     }
@@ -34,7 +34,7 @@ impl Settings {
             .unwrap_or(&self.shutdown_manager_image)
     }
 
-    /// Whether nobody tells proxies their zone.
+    /// Whether the topology injector, which gives proxies their zone, is disabled.
     #[must_use]
     pub fn topology_injector_disabled(&self) -> bool {
         let injector = self.kubernetes().and_then(|kubernetes| kubernetes.proxy_topology_injector.as_ref());

@@ -1,4 +1,4 @@
-//! Whose figures are whose: what Envoy counts by cluster and port, by the objects that people know.
+//! Attributes Envoy's statistics, which are by cluster and port, to Kubernetes objects.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,26 +14,26 @@ use crate::explain::facts::provenance::origin;
 use crate::explain::report::Subject;
 use crate::xds::table::{ResourceType, Table};
 
-/// What one Envoy counted, by its own names.
+/// The statistics of one Envoy, by Envoy's own names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Figures {
-    /// Requests, by the name of a cluster in statistics.
+    /// Requests, by cluster stat name.
     pub requests: BTreeMap<String, Counts>,
-    /// Connections, by the same.
+    /// Connections, by cluster stat name.
     pub connections: BTreeMap<String, Counts>,
-    /// Datagrams, by the same.
+    /// Datagrams, by cluster stat name.
     pub datagrams: BTreeMap<String, Counts>,
-    /// By what the statistics of a listener begin with: `http-80`.
+    /// By the listener's stat prefix: `http-80`.
     pub listeners: BTreeMap<String, Counts>,
-    /// By cluster, then by the region that discovery says of endpoints.
+    /// By cluster, then by the region of the endpoints' locality.
     pub regions: BTreeMap<String, BTreeMap<String, Counts>>,
 }
 
-/// The clusters of a snapshot, by their names in statistics, which an EnvoyProxy may choose: then several may share one.
+/// The clusters of a snapshot, by stat name. An EnvoyProxy can override stat names, so several clusters may share one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Names {
     clusters: BTreeMap<String, Vec<Arc<str>>>,
-    /// Whether some have another name there.
+    /// Whether any cluster has an `alt_stat_name`.
     pub chosen: bool,
 }
 
@@ -46,13 +46,13 @@ impl Names {
             let other = Cluster::decode(resource.body.as_ref()).map(|it| it.alt_stat_name).unwrap_or_default();
             names.chosen |= !other.is_empty();
             let name = if other.is_empty() { resource.name.to_string() } else { other };
-            // Envoy writes it so.
+            // Envoy replaces colons in stat names.
             names.clusters.entry(name.replace(':', "_")).or_default().push(Arc::clone(&resource.name));
         }
         names
     }
 
-    /// Those of `figures` that say too little: the clusters with several backends, which share their figures.
+    /// The clusters whose statistics in `figures` are ambiguous, because several backends share them.
     #[must_use]
     pub fn shared(&self, table: &Table, figures: &Figures) -> BTreeSet<String> {
         let used = figures.requests.keys().chain(figures.connections.keys()).filter_map(|name| self.clusters.get(name));
@@ -63,7 +63,7 @@ impl Names {
         several.flatten().map(ToString::to_string).collect()
     }
 
-    /// What `figures` say of the fleet `ir_key`, which has `table`.
+    /// Converts `figures` to series for the fleet `ir_key`, whose resources are `table`.
     #[must_use]
     pub fn series(&self, facts: &Facts<'_>, ir_key: &str, table: &Table, figures: &Figures) -> Vec<Series> {
         let Figures { requests, connections, datagrams, listeners, regions } = figures;
@@ -83,7 +83,7 @@ impl Names {
             let Some(clusters) = self.clusters.get(name) else { continue };
             let routes: BTreeSet<Option<Subject>> = clusters.iter().map(|name| route(facts, name)).collect();
             let route = if routes.len() == 1 { routes.into_iter().next().flatten() } else { None };
-            // Requests travel on connections, which count once more.
+            // Use only the Route's own unit: the connections that carry requests are counted too.
             if *unit != route.as_ref().map_or(Unit::Requests, Unit::of) {
                 continue;
             }
@@ -108,13 +108,13 @@ impl Names {
     }
 }
 
-/// The Route that a cluster is named after. Figures go on when it is changed, so its generation says nothing here.
+/// The Route that a cluster is named after, without its generation, since counters continue across edits.
 fn route(facts: &Facts<'_>, cluster: &str) -> Option<Subject> {
     let (object, _) = origin(facts, cluster)?;
     Some(Subject { generation: None, origin: None, ..object }).filter(|object| object.kind.ends_with("Route"))
 }
 
-/// The backends behind clusters, by cluster and region.
+/// The backends of `clusters`, by cluster and region.
 #[must_use]
 pub fn backends(table: &Table, clusters: &[Arc<str>]) -> BTreeMap<(Arc<str>, String), Place> {
     let of = |name: &Arc<str>| {
@@ -126,8 +126,8 @@ pub fn backends(table: &Table, clusters: &[Arc<str>]) -> BTreeMap<(Arc<str>, Str
     clusters.iter().flat_map(of).collect()
 }
 
-/// The Gateways, with the port that clients use, whose statistics begin with `name`. Gateways that are merged share their
-/// ports, and so the figures.
+/// The Gateways, with their client-facing port, whose stat prefix is `name`. Merged Gateways share their ports, and so
+/// their statistics.
 fn ports(facts: &Facts<'_>, ir_key: &str, name: &str) -> BTreeSet<Place> {
     let translation = &facts.outcome.translation;
     let (Some(fleet), Some(ir)) = (translation.fleets.get(ir_key), translation.xds.get(ir_key)) else {

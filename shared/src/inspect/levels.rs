@@ -1,4 +1,4 @@
-//! How much proxies log, by logger of Envoy's.
+//! The log levels of proxies, by Envoy logger.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +8,10 @@ use super::traffic::Silent;
 use crate::explain::report::API_VERSION;
 use crate::infra::LogLevels;
 
-/// The levels that Envoy knows, most words first.
+/// Envoy's log levels, most verbose first.
 pub const LEVELS: [&str; 7] = ["trace", "debug", "info", "warning", "error", "critical", "off"];
 
-/// How much some proxies log.
+/// The log levels of some proxies.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -23,22 +23,22 @@ pub struct LogLevelList {
     /// One for each proxy.
     #[serde_with(skip_apply)]
     pub items: Vec<ProxyLevels>,
-    /// Proxies that gave no answer.
+    /// Proxies that didn't respond.
     pub unknown: Vec<Silent>,
 }
 
-/// How much one proxy logs.
+/// The log levels of one proxy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ProxyLevels {
     /// Its name.
     pub proxy: String,
-    /// The level that its EnvoyProxy says, or that proxies have by default.
+    /// The level set in its EnvoyProxy, or the default.
     pub configured: String,
-    /// The loggers that have another one, with that.
+    /// The loggers whose level differs from the configured one, with their current level.
     pub others: BTreeMap<String, String>,
-    /// In how many seconds these go back; absent where nobody sees to that.
+    /// Seconds until these are reset; absent if no reset is scheduled.
     pub resets_in_seconds: Option<u64>,
 }
 
@@ -50,10 +50,10 @@ impl LogLevelList {
     }
 }
 
-/// What Envoy's admin interface is told to log so much: the level of all loggers first, which stands under no name.
+/// The Envoy admin requests that set `levels`. The level for all loggers, under the empty name, is set first.
 ///
 /// # Errors
-/// What is no level, or no name of a logger.
+/// When a level or logger name is invalid.
 pub fn requests(levels: &BTreeMap<String, String>) -> Result<Vec<String>, String> {
     let is_name = |name: &str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
     for (name, level) in levels {
@@ -81,7 +81,7 @@ pub fn configured(levels: &LogLevels) -> BTreeMap<String, String> {
     all.chain(components).map(|(name, level)| (name.to_owned(), word(level))).collect()
 }
 
-/// The loggers that have another level than is `configured`, read from what Envoy answers to `/logging`.
+/// The loggers whose level differs from `configured`, parsed from Envoy's response to `/logging`.
 #[must_use]
 pub fn others(answer: &str, configured: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let lines = answer.lines().filter_map(|line| line.strip_prefix("  ")?.split_once(": "));

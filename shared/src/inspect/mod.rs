@@ -1,5 +1,5 @@
-//! What proxies have and do, as documents for people and scripts: the resources they hold, what they count, and what is behind
-//! the names they use.
+//! Reports on proxies for people and scripts: their resources, their statistics, and the objects that their names refer
+//! to.
 
 pub mod behind;
 pub mod levels;

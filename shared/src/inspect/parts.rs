@@ -1,4 +1,4 @@
-//! What is in a resource of Envoy's, in the words of the objects it was made of. Keys are never among it.
+//! Summarizes the contents of an Envoy resource in terms of its source objects. Private keys are never included.
 
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use envoy_types::pb::envoy::config::cluster::v3::cluster::{ClusterDiscoveryType, DiscoveryType};
@@ -24,26 +24,26 @@ use crate::trace::matching::in_words;
 use crate::xds::plain_name;
 use crate::xds::table::{Resource, ResourceType};
 
-/// One thing in a resource: a filter chain, a route, an endpoint, a certificate.
+/// One element of a resource: a filter chain, a route, an endpoint or a certificate.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Part {
-    /// Its name, where it has one to itself.
+    /// Its name, if it has its own.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub name: String,
     /// The object it is named after.
     pub object: Option<Subject>,
-    /// What it is: an address, what a route takes, who a certificate is for.
+    /// A description: an address, a route's match, or a certificate's names.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub what: String,
-    /// Where traffic goes from it: route configurations, clusters, or the object an endpoint is of.
+    /// Where it sends traffic: route configurations, clusters, or the object that an endpoint belongs to.
     pub leads_to: Vec<String>,
-    /// The certificate it is.
+    /// The certificate's details, if it is one.
     pub certificate: Option<Certificate>,
 }
 
-/// What is in `resource`; nothing where it can't be read.
+/// The parts of `resource`; empty if it can't be decoded.
 #[must_use]
 pub fn parts(facts: &Facts<'_>, kind: ResourceType, resource: &Resource) -> Vec<Part> {
     let body = resource.body.as_ref();
@@ -128,7 +128,7 @@ fn of_cluster(cluster: &Cluster) -> Part {
         _ if cluster.load_assignment.is_some() => "endpoints by DNS",
         _ => "endpoints found by the request",
     };
-    // Where there is such a policy, Envoy doesn't look at `lb_policy`.
+    // Envoy ignores `lb_policy` when `load_balancing_policy` is set.
     let policy =
         cluster.load_balancing_policy.as_ref().and_then(|it| it.policies.first()?.typed_extension_config.as_ref());
     let balanced =
@@ -169,7 +169,7 @@ fn of_secret(secret: &Secret) -> Vec<Part> {
         Some(Type::SessionTicketKeys(_)) => ("keys of session tickets", None),
         Some(Type::GenericSecret(_)) | None => ("a secret", None),
     };
-    // Of a chain the first one is shown to clients; of authorities each counts.
+    // List only the leaf of a certificate chain, but every CA certificate.
     let shown = if what == "certificate" { 1 } else { usize::MAX };
     let certificates: Vec<Certificate> = source.into_iter().flat_map(certificates).take(shown).collect();
     if certificates.is_empty() {

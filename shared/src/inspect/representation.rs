@@ -16,7 +16,7 @@ struct Both<X, I> {
     infra: I,
 }
 
-/// The representation of these `fleets`, or of all, by IR key below `xdsIR` and `infraIR`. Private keys are in it.
+/// The IR of `fleets`, or of all fleets, by IR key under `xdsIR` and `infraIR`. It includes private keys.
 #[must_use]
 pub fn of_fleets(translation: &Translation, fleets: Option<&[Arc<str>]>) -> impl Serialize {
     let is_meant = |key: &Arc<str>| fleets.is_none_or(|wanted| wanted.contains(key));
@@ -25,7 +25,7 @@ pub fn of_fleets(translation: &Translation, fleets: Option<&[Arc<str>]>) -> impl
     Both { xds, infra }
 }
 
-/// The same as fields of a document.
+/// Like `of_fleets`, as the fields of a JSON object.
 ///
 /// # Errors
 /// When it can't be written as JSON.

@@ -1,4 +1,4 @@
-//! Resources of Envoy's as they are served, as proxies have them, and what lies between the two.
+//! Envoy resources as they are served and as the proxies have them, and the diff between the two.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,10 +16,10 @@ use crate::xds::message::json::to_json;
 use crate::xds::plain_name;
 use crate::xds::table::{Resource, ResourceType, Table};
 
-/// How many differences are told of one resource.
+/// The maximum number of differences reported per resource.
 const DIFFERENCES: usize = 20;
 
-/// What Envoy shows for a sensitive field: as text, and as bytes.
+/// Envoy's placeholder for a redacted field, as text and as base64 bytes.
 const KEPT_BY_ENVOY: [&str; 2] = ["[redacted]", "W3JlZGFjdGVkXQ=="];
 
 /// Resources of some fleets.
@@ -34,9 +34,9 @@ pub struct ResourceList {
     /// One for each resource, and for each version that proxies have of it.
     #[serde_with(skip_apply)]
     pub items: Vec<Held>,
-    /// Proxies that gave no answer.
+    /// Proxies that didn't respond.
     pub unknown: Vec<Silent>,
-    /// What is left out, since who asks may not read it: one sentence each.
+    /// What was omitted because the caller may not read it, one sentence each.
     pub hidden: Vec<String>,
 }
 
@@ -47,7 +47,7 @@ pub struct ResourceList {
 pub struct Held {
     /// The fleet it is served to.
     pub fleet: String,
-    /// What Envoy's users call its type.
+    /// The common Envoy name of its type.
     #[serde(rename = "type")]
     pub resource_type: String,
     /// Its name.
@@ -57,35 +57,35 @@ pub struct Held {
     /// Its version, as on the wire; absent for endpoints, which have none there.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub version: String,
-    /// How it stands with the proxies; absent where none was asked.
+    /// Its state at the proxies; absent if none was queried.
     pub state: Option<HeldState>,
-    /// Why it isn't in use, where Envoy says so.
+    /// Why it isn't in use, if Envoy reports an error.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
-    /// The proxies that have it so or, where it is missing, lack it.
+    /// The proxies that have this version or, if it is missing, that lack it.
     pub proxies: Vec<String>,
     /// When the first of them got it, in milliseconds since 1970.
     pub updated: Option<u64>,
     /// What is in it.
     pub parts: Vec<Part>,
-    /// What differs from what is served.
+    /// How it differs from the served version.
     pub differences: Vec<Difference>,
 }
 
-/// How a resource stands with a proxy.
+/// The state of a resource at a proxy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub enum HeldState {
     /// It is served, and the proxy doesn't have it.
     Missing,
-    /// The proxy has it otherwise than it is served.
+    /// The proxy's version differs from the served one.
     Differs,
     /// The proxy has it, and it isn't served any more.
     Left,
-    /// The proxy has it and can't use it yet.
+    /// The proxy has it, but it is still warming.
     Warming,
-    /// The proxy has it as it is served.
+    /// The proxy has the served version.
     Current,
 }
 
@@ -109,17 +109,17 @@ pub struct Had {
     pub name: String,
     /// Its version; empty for endpoints.
     pub version: String,
-    /// Since when, in milliseconds since 1970.
+    /// When it was last updated, in milliseconds since 1970.
     pub updated: Option<u64>,
-    /// Whether it waits for something.
+    /// Whether it is still warming.
     pub warming: bool,
-    /// What Envoy says went wrong with it last.
+    /// The last error that Envoy reported for it.
     pub error: String,
-    /// Whether its version is the one that is served; of endpoints `parts` tell.
+    /// Whether its version is the served one; endpoints are compared by `parts` instead.
     pub as_served: bool,
-    /// The resource itself, where it isn't, as far as it was read.
+    /// The resource itself, if it isn't the served version and could be read.
     pub content: Option<Resource>,
-    /// What is in it, where that is all that is known.
+    /// Its parts, if only those are known.
     pub parts: Vec<Part>,
 }
 
@@ -127,7 +127,7 @@ impl ResourceList {
     /// A list of these.
     #[must_use]
     pub fn new(items: Vec<Held>, mut unknown: Vec<Silent>) -> Self {
-        // Who doesn't answer about one type doesn't about the others.
+        // A proxy that doesn't respond is reported once for each type.
         unknown.sort();
         unknown.dedup();
         let (api_version, kind) = (API_VERSION.to_owned(), "ResourceList".to_owned());
@@ -135,7 +135,7 @@ impl ResourceList {
     }
 }
 
-/// The resources of `kind` that the fleet `ir_key` is served: `table`.
+/// The resources of `kind` in `table`, which is served to the fleet `ir_key`.
 #[must_use]
 pub fn served(facts: &Facts<'_>, ir_key: &str, table: &Table, kind: ResourceType) -> Vec<Held> {
     let all = table.of(kind).iter();
@@ -147,7 +147,8 @@ pub fn served(facts: &Facts<'_>, ir_key: &str, table: &Table, kind: ResourceType
     .collect()
 }
 
-/// What each of some proxies `has` of `kind`, beside what the fleet is served. Proxies that have the same are one item.
+/// Compares the resources of `kind` that each proxy `has` with those served to the fleet. Proxies with the same version
+/// share one item.
 #[must_use]
 pub fn held(
     facts: &Facts<'_>,
@@ -186,13 +187,13 @@ fn one(facts: &Facts<'_>, ir_key: &str, table: &Table, kind: ResourceType, had: 
     let wanted = table.of(kind).get(name);
     let mut differences = Vec::new();
     let state = match (wanted, content) {
-        // Envoy finds those of some clusters by itself.
+        // Envoy resolves the endpoints of some clusters itself.
         (None, _) if kind == ResourceType::Endpoints && table.of(ResourceType::Cluster).get(name).is_some() => {
             HeldState::Current
         }
         (None, _) => HeldState::Left,
         (Some(_), _) if *warming => HeldState::Warming,
-        // Keys are no part of an answer, so that they differ is told by the version alone.
+        // Private keys are never returned, so only the version shows that they differ.
         (Some(wanted), Some(actual)) if kind == ResourceType::Secret => {
             differences = differing_certificates(&parts(facts, kind, wanted), &parts(facts, kind, actual));
             HeldState::Differs
@@ -229,7 +230,7 @@ fn one(facts: &Facts<'_>, ir_key: &str, table: &Table, kind: ResourceType, had: 
     }
 }
 
-/// A resource without what is in it.
+/// An item without the resource's contents.
 fn bare(facts: &Facts<'_>, ir_key: &str, kind: ResourceType, name: &str) -> Held {
     Held {
         fleet: ir_key.to_owned(),
@@ -250,12 +251,12 @@ fn bare(facts: &Facts<'_>, ir_key: &str, kind: ResourceType, name: &str) -> Held
 fn gateway(facts: &Facts<'_>, name: &str) -> Option<Subject> {
     let mut steps = plain_name(name).split('/');
     let key = ObjectKey::new(steps.next()?, steps.next()?);
-    // Behind it stands the name of a listener.
+    // A listener name must follow.
     steps.next()?;
     facts.outcome.resources.gateways().get(&key).map(|_| facts.subject("Gateway", &key))
 }
 
-/// The fields in which two resources differ, of which one may have been written otherwise.
+/// The fields in which two resources differ, ignoring differences in encoding.
 fn differing(kind: ResourceType, wanted: &Resource, actual: &Resource) -> Vec<Difference> {
     let fields = |resource: &Resource| {
         let mut document = to_json(kind, resource).unwrap_or_default();
@@ -263,7 +264,7 @@ fn differing(kind: ResourceType, wanted: &Resource, actual: &Resource) -> Vec<Di
         leaves(&document)
     };
     let (mut wanted, actual) = (fields(wanted), fields(actual));
-    // What Envoy keeps to itself can't be compared, and isn't shown from our side either.
+    // Fields that Envoy redacts can't be compared, and our value isn't shown either.
     for (path, value) in &mut wanted {
         if let Some(kept) = actual.get(path).filter(|actual| KEPT_BY_ENVOY.contains(&actual.as_str())) {
             value.clone_from(kept);
@@ -275,7 +276,7 @@ fn differing(kind: ResourceType, wanted: &Resource, actual: &Resource) -> Vec<Di
 fn differing_parts(wanted: &[Part], actual: &[Part]) -> Vec<Difference> {
     let addresses = |parts: &[Part]| {
         let words = parts.iter().map(|part| part.what.split_once(' ').unwrap_or((&part.what, "")));
-        // What health checks say isn't part of what is served.
+        // Health check results aren't part of the served configuration.
         words.map(|(address, _)| (address.to_owned(), "there".to_owned())).collect()
     };
     compared(&addresses(wanted), &addresses(actual))

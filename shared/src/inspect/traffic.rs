@@ -1,4 +1,4 @@
-//! Traffic in figures: what proxies counted since they started, and what lies between two looks at that.
+//! Traffic statistics: the proxies' counters since they started, and the difference between two samples.
 
 use std::collections::BTreeMap;
 
@@ -6,17 +6,17 @@ use serde::{Deserialize, Serialize};
 
 use crate::explain::report::{API_VERSION, Subject};
 
-/// What proxies counted since each started. Two of these make a [`Traffic`].
+/// The proxies' counters since each started. Two samples make a [`Traffic`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sample {
-    /// One for each proxy that there should be figures of.
+    /// One for each proxy that should have statistics.
     pub proxies: Vec<Counted>,
-    /// What is left out, since who asks may not read it: one sentence each.
+    /// What was omitted because the caller may not read it, one sentence each.
     pub hidden: Vec<String>,
 }
 
 impl Sample {
-    /// How many proxies there are figures of.
+    /// How many proxies have statistics.
     #[must_use]
     pub fn counting(&self) -> usize {
         self.proxies.iter().filter(|proxy| proxy.unknown.is_none()).count()
@@ -28,22 +28,23 @@ impl Sample {
 pub struct Counted {
     /// Its name.
     pub proxy: String,
-    /// When it was asked, in milliseconds since 1970.
+    /// When it was queried, in milliseconds since 1970.
     pub at: u64,
-    /// Why there are no figures of it.
+    /// Why its statistics are unavailable.
     pub unknown: Option<String>,
-    /// Its figures.
+    /// Its statistics.
     pub series: Vec<Series>,
 }
 
-/// What was counted at one place. Each place and Route stands once.
+/// The counters of one place. Each pair of place and Route occurs once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Series {
     /// The place.
     pub place: Place,
-    /// The Route through which a backend was reached; `None` where it isn't about a backend, or several share it.
+    /// The Route through which a backend was reached; `None` if the place isn't a backend, or several Routes share the
+    /// counters.
     pub route: Option<Subject>,
-    /// The figures.
+    /// The counters.
     pub counts: Counts,
 }
 
@@ -58,21 +59,22 @@ pub struct Place {
     pub port: Option<String>,
 }
 
-/// Counters of one place. What is counted are requests; for TCP and TLS connections, for UDP datagrams.
+/// The counters of one place: requests for HTTP, connections for TCP and TLS, datagrams for UDP.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
-    /// How many were answered, whatever the answer was.
+    /// How many were answered, with any status.
     pub total: u64,
-    /// Those of them that were answered with a status from 400 to 499.
+    /// How many were answered with a status from 400 to 499.
     pub refused: u64,
-    /// Those that were answered with a status of 500 or more, or couldn't be passed on.
+    /// How many were answered with a status of 500 or more, or couldn't be forwarded.
     pub failed: u64,
-    /// How many took so many milliseconds (rounded down to two digits). Envoy adds these up every five seconds.
+    /// Latency histogram: counts by milliseconds (rounded down to two significant digits). Envoy flushes it every five
+    /// seconds.
     pub times: BTreeMap<u64, u64>,
 }
 
 impl Counts {
-    /// Adds what another counted.
+    /// Adds the counters of `other`.
     pub fn add(&mut self, other: &Self) {
         let Self { total, refused, failed, times } = other;
         self.total = self.total.saturating_add(*total);
@@ -84,7 +86,7 @@ impl Counts {
         }
     }
 
-    /// What was counted after `earlier`. Who counted less by now than then has begun anew.
+    /// The increase since `earlier`. A lower total means that the counters were reset.
     fn since(&self, earlier: &Self) -> Self {
         if self.total < earlier.total {
             return self.clone();
@@ -101,7 +103,7 @@ impl Counts {
         }
     }
 
-    /// The time within which `percent` of them were answered.
+    /// The latency at the percentile `percent`.
     fn within(&self, percent: u64) -> Option<u64> {
         let all: u64 = self.times.values().sum();
         let mut left = all.saturating_mul(percent).div_ceil(100).max(1);
@@ -115,7 +117,7 @@ impl Counts {
     }
 }
 
-/// Traffic over some time.
+/// Traffic over an interval.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -124,17 +126,17 @@ pub struct Traffic {
     pub api_version: String,
     /// `Traffic`.
     pub kind: String,
-    /// How long was counted, in milliseconds.
+    /// The length of the interval, in milliseconds.
     pub milliseconds: u64,
-    /// What came in, by port of a Gateway; what Envoy answers itself is in here alone.
+    /// Incoming traffic, by Gateway port. Responses that Envoy generates itself are only counted here.
     pub gateways: Vec<Flow>,
-    /// What was passed on, by Route.
+    /// Forwarded traffic, by Route.
     pub routes: Vec<Flow>,
-    /// What was passed on, by port of a backend.
+    /// Forwarded traffic, by backend port.
     pub backends: Vec<Flow>,
-    /// Proxies without figures, which are missing in all of these.
+    /// Proxies without statistics, whose traffic isn't included.
     pub unknown: Vec<Silent>,
-    /// What is left out, since who asks may not read it: one sentence each.
+    /// What was omitted because the caller may not read it, one sentence each.
     pub hidden: Vec<String>,
 }
 
@@ -150,13 +152,13 @@ pub struct Flow {
     pub unit: Unit,
     /// How many there were.
     pub count: u64,
-    /// How many a second.
+    /// The rate per second.
     pub per_second: f64,
     /// How many were answered with a status from 400 to 499.
     pub client_errors: u64,
-    /// How many were answered with a status of 500 or more, or couldn't be passed on.
+    /// How many were answered with a status of 500 or more, or couldn't be forwarded.
     pub errors: u64,
-    /// How long answers took; absent where nobody knows (yet): Envoy adds times up every five seconds.
+    /// Response latency; absent if not known (yet), since Envoy flushes histograms every five seconds.
     pub latency: Option<Latency>,
 }
 
@@ -175,7 +177,7 @@ pub enum Unit {
 }
 
 impl Unit {
-    /// What is counted of a Route; of anything else requests.
+    /// The unit for a Route's kind; requests for any other object.
     #[must_use]
     pub fn of(object: &Subject) -> Self {
         match object.kind.as_str() {
@@ -186,20 +188,20 @@ impl Unit {
     }
 }
 
-/// How long answers took, in milliseconds.
+/// Response latency percentiles, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Latency {
-    /// Half of them were faster.
+    /// The median.
     pub p50: u64,
-    /// Nine of ten were faster.
+    /// The 90th percentile.
     pub p90: u64,
-    /// 99 of 100 were faster.
+    /// The 99th percentile.
     pub p99: u64,
 }
 
-/// A proxy that nothing is known of.
+/// A proxy for which no data is available.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -211,7 +213,7 @@ pub struct Silent {
 }
 
 impl Traffic {
-    /// What passed between two looks, over all proxies. One that was seen in only one of them doesn't count yet.
+    /// The traffic between two samples, summed over all proxies. A proxy that is in only one sample isn't counted yet.
     #[must_use]
     pub fn between(earlier: &Sample, later: &Sample) -> Self {
         let mut places: BTreeMap<&Place, (Unit, Counts)> = BTreeMap::new();
@@ -232,7 +234,7 @@ impl Traffic {
             milliseconds = milliseconds.max(proxy.at.saturating_sub(before.at));
             let before: BTreeMap<_, _> = before.series.iter().map(|it| ((&it.place, &it.route), &it.counts)).collect();
             for Series { place, route, counts } in &proxy.series {
-                // What isn't there was never used.
+                // A series missing from the earlier sample had no traffic yet.
                 let counts = before.get(&(place, route)).map_or_else(|| counts.clone(), |before| counts.since(before));
                 let unit = Unit::of(route.as_ref().unwrap_or(&place.object));
                 places.entry(place).or_insert_with(|| (unit, Counts::default())).1.add(&counts);
@@ -273,7 +275,7 @@ impl Flow {
             place,
             unit,
             count: counts.total,
-            // To a tenth: more would be noise.
+            // Rounded to a tenth: more precision would be noise.
             per_second: (counts.total as f64 * 10_000.0 / milliseconds.max(1) as f64).round() / 10.0,
             client_errors: counts.refused,
             errors: counts.failed,
@@ -291,7 +293,7 @@ impl std::fmt::Display for Place {
     }
 }
 
-/// `2.1 %`; less than a tenth of a percent is still something.
+/// Formats a share as `2.1 %`; one below a tenth of a percent is shown as `< 0.1 %`, not as zero.
 #[must_use]
 pub fn share(part: u64, whole: u64) -> String {
     let permille = part.saturating_mul(1000) / whole.max(part).max(1);

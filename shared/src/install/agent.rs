@@ -1,4 +1,4 @@
-//! What runs: the Deployment, the Service in front of it, and how many of its pods may be missing.
+//! The agent's Deployment, Service and PodDisruptionBudget.
 
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
@@ -7,11 +7,11 @@ use super::object::{InstallKind, InstallObject, Step};
 use super::options::Options;
 use super::{CONFIG_MAP, NAME, labels};
 
-/// The ports of Envoy Gateway, and of the API that answers the plugin.
+/// Envoy Gateway's ports, and the port of the API that the plugin calls.
 const PORTS: &[(&str, u16)] =
     &[("grpc", 18000), ("ratelimit", 18001), ("wasm", 18002), ("metrics", 19001), ("api", API_PORT)];
 
-/// The port of the API that answers `kubectl gateway`.
+/// The port of the API that `kubectl gateway` calls.
 pub const API_PORT: u16 = 19010;
 
 /// The port of the topology webhook.
@@ -20,20 +20,20 @@ const WEBHOOK: (&str, u16) = ("webhook", 9443);
 /// The environment variable with the cluster's DNS domain.
 pub const CLUSTER_DOMAIN: &str = "KUBERNETES_CLUSTER_DOMAIN";
 
-/// The annotation of the Deployment that remembers what was set when it was installed.
+/// The Deployment annotation that stores the values it was installed with.
 pub const REMEMBERED: &str = "kubectl-gateway/values";
 
-/// The annotation of its pods that makes them roll when the configuration changes.
+/// The pod annotation that triggers a rollout when the configuration changes.
 const CONFIG_HASH: &str = "kubectl-gateway/config-hash";
 
-/// The user the agent's processes are.
+/// The user and group ID of the agent's processes.
 const USER: u32 = 65532;
 
 fn ports(options: &Options) -> impl Iterator<Item = (&'static str, u16)> {
     PORTS.iter().copied().chain(options.config.topology_injector().then_some(WEBHOOK))
 }
 
-/// The agent's address for proxies, the plugin and metrics.
+/// The agent's Service, for proxies, the plugin and metrics.
 pub(super) fn service(options: &Options) -> InstallObject {
     let ports: Vec<Value> =
         ports(options).map(|(name, port)| json!({ "name": name, "port": port, "targetPort": port })).collect();
@@ -53,7 +53,7 @@ pub(super) fn service(options: &Options) -> InstallObject {
     InstallObject::new(Step::Agent, InstallKind::Service, content)
 }
 
-/// The agent's pods.
+/// The agent's Deployment.
 pub(super) fn deployment(options: &Options) -> InstallObject {
     let values = &options.values;
     let mut labels = labels::common(options);
@@ -75,7 +75,7 @@ pub(super) fn deployment(options: &Options) -> InstallObject {
             "annotations": { REMEMBERED: remembered },
         },
         "spec": {
-            // The next agent serves before the last one goes, so that a proxy always finds one.
+            // A new agent is ready before an old one stops, so that proxies can always connect.
             "strategy": { "type": "RollingUpdate", "rollingUpdate": { "maxUnavailable": 0, "maxSurge": 1 } },
             "selector": { "matchLabels": labels::selector(options) },
             "template": {
@@ -158,7 +158,7 @@ fn probe(path: &str, period: u32, failures: u32) -> Value {
     })
 }
 
-/// What one agent gets: measured at 5,000 routes it uses 80 MiB.
+/// The agent's requests and limits. It was measured to use 80 MiB at 5,000 routes.
 fn resources(options: &Options) -> Value {
     let mut resources = json!({
         "requests": { "cpu": "100m", "memory": "128Mi" },
@@ -175,7 +175,7 @@ fn resources(options: &Options) -> Value {
     resources
 }
 
-/// What every process of ours is told by its environment.
+/// The environment variables of all our containers.
 pub(super) fn environment(options: &Options) -> Vec<Value> {
     let field = |name: &str, path: &str| json!({ "name": name, "valueFrom": { "fieldRef": { "apiVersion": "v1", "fieldPath": path } } });
     vec![
@@ -186,7 +186,7 @@ pub(super) fn environment(options: &Options) -> Vec<Value> {
     ]
 }
 
-/// How many agents may be missing at once while nodes are drained; with one there is nothing to protect.
+/// The agents' PodDisruptionBudget; `None` with a single replica.
 pub(super) fn disruption_budget(options: &Options) -> Option<InstallObject> {
     if options.values.replicas() < 2 {
         return None;
@@ -198,7 +198,7 @@ pub(super) fn disruption_budget(options: &Options) -> Option<InstallObject> {
     Some(InstallObject::new(Step::Agent, InstallKind::PodDisruptionBudget, content))
 }
 
-/// Nobody special, under the container runtime's own filter of system calls.
+/// The pod security context: non-root, with the runtime's default seccomp profile.
 pub(super) fn pod_security() -> Value {
     json!({
         "runAsNonRoot": true,
@@ -209,7 +209,7 @@ pub(super) fn pod_security() -> Value {
     })
 }
 
-/// No way up, nothing to write on.
+/// The container security context: no privilege escalation, and a read-only root file system.
 pub(super) fn container_security() -> Value {
     json!({
         "allowPrivilegeEscalation": false,
@@ -223,7 +223,7 @@ pub(super) fn container_security() -> Value {
     })
 }
 
-/// On which nodes pods of ours may run, and how their image is got.
+/// Sets a pod's node selector, tolerations, affinity and image pull secrets.
 pub(super) fn placement(options: &Options, pod: &mut Value) {
     let values = &options.values;
     set(pod, "nodeSelector", &values.node_selector, values.node_selector.is_empty());
@@ -233,20 +233,20 @@ pub(super) fn placement(options: &Options, pod: &mut Value) {
     set(pod, "imagePullSecrets", &secrets, secrets.is_empty());
 }
 
-/// When the image is pulled, if that is said.
+/// Sets the image pull policy, if one is configured.
 pub(super) fn pull_policy(options: &Options, container: &mut Value) {
     let policy = &options.values.image_pull_policy;
     set(container, "imagePullPolicy", policy, policy.is_none());
 }
 
-/// Sets a field unless it is to be left out.
+/// Sets a field unless `left_out`.
 fn set(object: &mut Value, field: &str, value: &impl serde::Serialize, left_out: bool) {
     if let (Value::Object(object), false) = (object, left_out) {
         object.insert(field.to_owned(), json!(value));
     }
 }
 
-/// Puts the entries of `over` into `below`.
+/// Copies the entries of `over` into `below`.
 fn overlay(below: &mut Value, over: &Value) {
     if let (Value::Object(below), Value::Object(over)) = (below, over) {
         below.extend(over.iter().map(|(key, value)| (key.clone(), value.clone())));

@@ -1,4 +1,4 @@
-//! The Job that makes certificates and keys, once.
+//! The certgen Job, which generates certificates and keys once.
 
 use serde_json::{Value, json};
 use x509_parser::pem::parse_x509_pem;
@@ -12,7 +12,7 @@ pub(super) fn name(options: &Options) -> String {
     format!("{}-certgen", labels::full_name(&options.instance))
 }
 
-/// The Job. What is already there it leaves alone.
+/// The Job. It leaves existing certificates and keys unchanged.
 pub(super) fn job(options: &Options) -> InstallObject {
     let mut args = vec!["certgen"];
     if !options.config.topology_injector() {
@@ -50,16 +50,16 @@ pub(super) fn job(options: &Options) -> InstallObject {
     job
 }
 
-/// How long a certificate is valid.
+/// When a certificate expires.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Validity {
     /// The last day: `2031-11-28`.
     pub day: String,
-    /// Its end, in seconds since 1970.
+    /// The expiry time, in seconds since 1970.
     pub ends: u64,
 }
 
-/// How long the first certificate of a PEM file is valid.
+/// When the first certificate of a PEM file expires.
 #[must_use]
 pub fn validity(pem: &[u8]) -> Option<Validity> {
     let (_, block) = parse_x509_pem(pem).ok()?;

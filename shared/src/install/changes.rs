@@ -1,4 +1,4 @@
-//! What an object would change: the fields in which what is wanted differs from what is there.
+//! The field-level diff between a live object and the desired one.
 
 use std::collections::BTreeMap;
 
@@ -7,19 +7,20 @@ use serde_json::Value;
 /// One field that differs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// Where: `spec.template.spec.containers[envoy-gateway].image`.
+    /// The field's path: `spec.template.spec.containers[envoy-gateway].image`.
     pub path: String,
-    /// What is there; nothing for a new field.
+    /// The old value; `None` for an added field.
     pub before: Option<String>,
-    /// What comes; nothing for one that goes.
+    /// The new value; `None` for a removed field.
     pub after: Option<String>,
 }
 
-/// Fields the API server keeps for itself.
+/// Metadata fields that the API server manages.
 const BOOKKEEPING: &[&str] =
     &["managedFields", "resourceVersion", "generation", "uid", "creationTimestamp", "selfLink"];
 
-/// The fields in which `after` differs from `before`, in the order they stand. Bookkeeping and status don't count.
+/// The fields in which `after` differs from `before`, in document order. Server-managed metadata and status are
+/// ignored.
 #[must_use]
 pub fn changes(before: &Value, after: &Value) -> Vec<Change> {
     let mut found = Vec::new();
@@ -39,7 +40,7 @@ fn compare(path: &str, before: &Value, after: &Value, found: &mut Vec<Change>) {
         }
         (Value::Array(old), Value::Array(new)) if named(old) && named(new) => {
             let (mut was, mut will) = (by_name(old), by_name(new));
-            // A name that comes again finds nothing on either side.
+            // A repeated name was already removed from both maps, so it yields no change.
             for name in old.iter().chain(new).filter_map(name) {
                 let [old, new] = [&mut was, &mut will].map(|items| items.remove(name).unwrap_or(&Value::Null));
                 compare(&format!("{path}[{name}]"), old, new, found);
@@ -59,7 +60,7 @@ fn compare(path: &str, before: &Value, after: &Value, found: &mut Vec<Change>) {
     }
 }
 
-/// The first line that differs of two texts.
+/// The first line in which two texts differ.
 fn text_change(path: &str, before: &str, after: &str) -> Change {
     let same = before.lines().zip(after.lines()).take_while(|(before, after)| before == after).count();
     let line = |text: &str| text.lines().nth(same).map(|line| line.trim().to_owned());
@@ -74,7 +75,7 @@ fn counts(path: &str, key: &str) -> bool {
     }
 }
 
-/// Whether every item of a list has a name to find it by.
+/// Whether every item of a list has a `name`.
 fn named(list: &[Value]) -> bool {
     !list.is_empty() && list.iter().all(|item| name(item).is_some())
 }
@@ -88,7 +89,7 @@ fn name(item: &Value) -> Option<&str> {
     item.get("name").and_then(Value::as_str)
 }
 
-/// A value in a line.
+/// A one-line summary of a value.
 fn short(value: &Value) -> Option<String> {
     const LONGEST: usize = 60;
     let text = match value {

@@ -1,4 +1,4 @@
-//! The configuration file of the agent: kept as its author wrote it, changed only where a flag asks for it.
+//! The agent's configuration file. Its text is kept as written unless a flag changes a setting.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::api::envoy_gateway::provider::KubernetesDeployModeType;
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::resources::decode::{self, DecodedConfig, Finding};
 
-/// What is installed where nobody names a file: Envoy Gateway's defaults, spelled out.
+/// The configuration installed when no file is given: Envoy Gateway's defaults, spelled out.
 const DEFAULT: &str = "\
 apiVersion: gateway.envoyproxy.io/v1alpha1
 kind: EnvoyGateway
@@ -26,17 +26,17 @@ provider:
 /// The configuration file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ConfigFile {
-    /// As it is written.
+    /// The text as written.
     pub text: String,
-    /// As it is understood.
+    /// The parsed configuration.
     pub file: Arc<EnvoyGateway>,
-    /// Fields that nobody understands.
+    /// Warnings about unknown fields.
     pub warnings: Vec<Finding>,
 }
 
 impl Default for ConfigFile {
     fn default() -> Self {
-        // A test reads the text.
+        // A test checks that the default text parses.
         Self::read("the configuration", DEFAULT).unwrap_or_else(|_| Self {
             text: DEFAULT.to_owned(),
             file: Arc::default(),
@@ -49,14 +49,14 @@ impl ConfigFile {
     /// Reads a file. `source` names it in messages.
     ///
     /// # Errors
-    /// What is wrong with it, with lines.
+    /// Its findings, with line numbers.
     pub fn read(source: &str, text: &str) -> Result<Self, Vec<Finding>> {
         let DecodedConfig { config, extras: _, warnings } = decode::config(source, text)?;
         Ok(Self { text: text.to_owned(), file: Arc::new(config), warnings })
     }
 
-    /// The file with the namespace mode and the watched namespaces of `values`. It stays as it was written where they
-    /// say nothing new.
+    /// The file with the namespace mode and watched namespaces of `values`. The text stays as written if they change
+    /// nothing.
     #[must_use]
     pub fn with(self, values: &Values) -> Self {
         let mut document: Value = serde_yaml::from_str(&self.text).unwrap_or_default();
@@ -79,7 +79,7 @@ impl ConfigFile {
         if document == before {
             return self;
         }
-        // A provider has to say what it is.
+        // `provider` requires a `type`.
         if document.get("provider").is_some_and(|provider| provider.get("type").is_none()) {
             put(&mut document, &["provider", "type"], Value::String("Kubernetes".into()));
         }
@@ -87,14 +87,14 @@ impl ConfigFile {
         Self::read("the configuration", &text).unwrap_or(self)
     }
 
-    /// Whether proxies are told their zone.
+    /// Whether the topology injector, which gives proxies their zone, is enabled.
     #[must_use]
     pub fn topology_injector(&self) -> bool {
         let injector = self.file.kubernetes().and_then(|kubernetes| kubernetes.proxy_topology_injector.as_ref());
         injector.and_then(|injector| injector.disabled) != Some(true)
     }
 
-    /// What can't be installed.
+    /// Faults that prevent installing this configuration.
     pub(super) fn faults(&self) -> Vec<Diagnostic> {
         if self.file.runs_on_kubernetes() && !self.file.runs_on_host() {
             return Vec::new();
@@ -116,7 +116,7 @@ impl ConfigFile {
     }
 }
 
-/// Sets the field at `path`, making what encloses it.
+/// Sets the field at `path`, creating missing parents.
 fn put(document: &mut Value, path: &[&str], value: Value) {
     let Some((first, rest)) = path.split_first() else {
         *document = value;
@@ -131,7 +131,7 @@ fn put(document: &mut Value, path: &[&str], value: Value) {
     }
 }
 
-/// Removes `field` of what is at `path`.
+/// Removes `field` from the mapping at `path`.
 fn remove(document: &mut Value, path: &[&str], field: &str) {
     let inside = path.iter().try_fold(document, |value, key| value.get_mut(*key));
     if let Some(Value::Mapping(mapping)) = inside {

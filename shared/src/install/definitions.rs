@@ -5,8 +5,7 @@ use super::object::{InstallKind, InstallObject, Step};
 use super::options::Options;
 use crate::crds;
 
-/// The definitions of the kinds of `gateway.envoyproxy.io`. Several installations share them, so they carry no
-/// instance.
+/// The CRDs of `gateway.envoyproxy.io`. Several installations share them, so they have no instance label.
 pub(super) fn ours(options: &Options) -> impl Iterator<Item = InstallObject> {
     crds::all().into_iter().map(|content| {
         InstallObject::new(Step::Definitions, InstallKind::CustomResourceDefinition, content)

@@ -1,4 +1,4 @@
-//! The labels of what is installed: those of Envoy Gateway's chart, so that one can follow the other.
+//! The labels of installed objects. They match Envoy Gateway's chart, so that either can replace the other.
 
 use std::collections::BTreeMap;
 
@@ -6,22 +6,22 @@ use serde_json::{Value, json};
 
 use super::options::Options;
 
-/// Says who looks after an object.
+/// The label for the tool that manages an object.
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 
-/// What we say there, and how field ownership calls us.
+/// Our value of that label, and our field manager name.
 pub const MANAGER: &str = "kubectl-gateway";
 
-/// Says which installation an object belongs to.
+/// The label for the installation an object belongs to.
 pub const INSTANCE: &str = "app.kubernetes.io/instance";
 
-/// Says which version of the agent an object belongs to.
+/// The label for the agent's version.
 pub const VERSION: &str = "app.kubernetes.io/version";
 
 /// The name of Envoy Gateway's chart, which its labels and names carry.
 const CHART: &str = "gateway-helm";
 
-/// Labels that find the agent's pods. A Deployment's selector can't be changed, so these are the chart's.
+/// The selector labels of the agent's pods. A Deployment's selector is immutable, so they match the chart's.
 pub(super) fn selector(options: &Options) -> BTreeMap<&'static str, String> {
     BTreeMap::from([
         ("control-plane", super::NAME.to_owned()),
@@ -45,7 +45,7 @@ pub(super) fn metadata(options: &Options, name: &str) -> Value {
     json!({ "name": name, "namespace": options.namespace, "labels": common(options) })
 }
 
-/// The prefix of names that are of the whole cluster, as the chart makes it.
+/// The name prefix of cluster-scoped objects, as the chart computes it.
 pub(super) fn full_name(instance: &str) -> String {
     if instance.contains(CHART) { instance.to_owned() } else { format!("{instance}-{CHART}") }
 }

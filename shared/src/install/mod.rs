@@ -1,4 +1,4 @@
-//! Everything an installation puts into a cluster, as one list: what `kubectl gateway install` applies and prints.
+//! All objects of an installation, which `kubectl gateway install` applies and prints.
 
 mod agent;
 mod certificates;
@@ -31,13 +31,13 @@ pub const CONFIG_MAP: &str = "envoy-gateway-config";
 /// The key of the configuration file in it.
 pub const CONFIG_KEY: &str = "envoy-gateway.yaml";
 
-/// The ConfigMap in which certgen tells the authority of the agent's certificate to whoever checks the agent.
+/// The ConfigMap in which certgen publishes the CA certificate that clients verify the agent with.
 pub const AUTHORITY_CONFIG_MAP: &str = "envoy-gateway-ca";
 
 /// Its key.
 pub const AUTHORITY_KEY: &str = "ca.crt";
 
-/// The ConfigMap in which agents tell each other which objects proxies refuse.
+/// The ConfigMap in which agents share which objects the proxies rejected.
 pub const REFUSED_CONFIG_MAP: &str = "envoy-gateway-refused";
 
 /// The Secrets certgen makes: those of the control plane, the proxies, the rate limit service, and the key of OIDC
@@ -78,7 +78,7 @@ fn configuration(options: &Options) -> InstallObject {
     InstallObject::new(Step::Configuration, InstallKind::ConfigMap, content)
 }
 
-/// The GatewayClass, if one is asked for.
+/// The GatewayClass, if one is requested.
 fn gateway_class(options: &Options) -> Option<InstallObject> {
     let name = options.values.gateway_class.as_ref()?;
     let content = json!({
@@ -88,7 +88,7 @@ fn gateway_class(options: &Options) -> Option<InstallObject> {
     Some(InstallObject::new(Step::Class, InstallKind::GatewayClass, content))
 }
 
-/// How many objects of which kinds, what runs first: `1 Deployment, 1 Service`.
+/// The number of objects of each kind, workloads first: `1 Deployment, 1 Service`.
 #[must_use]
 pub fn summary<'a>(objects: impl IntoIterator<Item = &'a InstallObject>) -> String {
     let mut counts: BTreeMap<InstallKind, usize> = BTreeMap::new();
@@ -98,7 +98,7 @@ pub fn summary<'a>(objects: impl IntoIterator<Item = &'a InstallObject>) -> Stri
     counted(counts.into_iter())
 }
 
-/// Kinds and how many of them in words.
+/// Formats kinds and their counts as text.
 #[must_use]
 pub fn counted(counts: impl Iterator<Item = (InstallKind, usize)>) -> String {
     let words = counts.map(|(kind, count)| {
@@ -115,7 +115,7 @@ pub fn counted(counts: impl Iterator<Item = (InstallKind, usize)>) -> String {
     words.collect::<Vec<_>>().join(", ")
 }
 
-/// The first text at `pointer` of `value`, `""` where there is none.
+/// The string at `pointer` in `value`, or `""`.
 fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {
     value.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }

@@ -1,10 +1,10 @@
-//! One object of an installation, and the kinds there are.
+//! The objects of an installation, and their kinds.
 
 use serde_json::{Map, Value};
 
 use super::text;
 
-/// The steps of an installation, in their order: each needs those before it.
+/// The steps of an installation, in order: each depends on the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Step {
     /// Custom resource definitions.
@@ -13,20 +13,20 @@ pub enum Step {
     Namespace,
     /// Accounts, roles, bindings.
     Permissions,
-    /// The webhook, whose authority the next step fills in.
+    /// The webhook, whose `caBundle` the next step fills in.
     Webhook,
     /// Certificates and keys, made by a Job.
     Certificates,
     /// The configuration file.
     Configuration,
-    /// What runs.
+    /// The agent's Deployment, Service and PodDisruptionBudget.
     Agent,
-    /// The class of Gateways.
+    /// The GatewayClass.
     Class,
 }
 
 impl Step {
-    /// What people call it.
+    /// Its name in messages.
     #[must_use]
     pub const fn words(self) -> &'static str {
         match self {
@@ -54,7 +54,7 @@ struct Served {
 
 macro_rules! kinds {
     ($($(#[doc = $doc:literal])* $kind:ident = $group:literal, $version:literal, $plural:literal, $namespaced:literal;)*) => {
-        /// The kinds an installation is made of, and those that come to be by it; what runs comes first.
+        /// The kinds that are installed or that an installation creates later; workloads come first.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum InstallKind { $($(#[doc = $doc])* $kind,)* }
 
@@ -72,43 +72,43 @@ macro_rules! kinds {
 kinds! {
     /// The agent's pods.
     Deployment = "apps", "v1", "deployments", true;
-    /// How proxies and the plugin reach it.
+    /// The agent's address for proxies and the plugin.
     Service = "", "v1", "services", true;
-    /// Its configuration file.
+    /// The agent's configuration file.
     ConfigMap = "", "v1", "configmaps", true;
-    /// How many of its pods may be missing.
+    /// Limits how many agent pods may be unavailable.
     PodDisruptionBudget = "policy", "v1", "poddisruptionbudgets", true;
-    /// What makes certificates.
+    /// The certgen Job.
     Job = "batch", "v1", "jobs", true;
-    /// Who pods are.
+    /// The identities of the agent and certgen.
     ServiceAccount = "", "v1", "serviceaccounts", true;
-    /// What they may do everywhere.
+    /// Cluster-wide permissions.
     ClusterRole = "rbac.authorization.k8s.io", "v1", "clusterroles", false;
-    /// Who may.
+    /// Grants a ClusterRole.
     ClusterRoleBinding = "rbac.authorization.k8s.io", "v1", "clusterrolebindings", false;
-    /// What they may do in one namespace.
+    /// Permissions in one namespace.
     Role = "rbac.authorization.k8s.io", "v1", "roles", true;
-    /// Who may.
+    /// Grants a Role.
     RoleBinding = "rbac.authorization.k8s.io", "v1", "rolebindings", true;
-    /// What tells proxies their zone.
+    /// The topology injector, which gives proxies their zone.
     MutatingWebhookConfiguration = "admissionregistration.k8s.io", "v1", "mutatingwebhookconfigurations", false;
-    /// Where all of it is.
+    /// The control plane's namespace.
     Namespace = "", "v1", "namespaces", false;
-    /// Certificates and keys, which certgen makes.
+    /// Certificates and keys, created by certgen.
     Secret = "", "v1", "secrets", true;
-    /// Who leads, which agents make.
+    /// The leader election lease, created by agents.
     Lease = "coordination.k8s.io", "v1", "leases", true;
-    /// Proxies, one a node, which agents make.
+    /// Proxies, one per node, created by agents.
     DaemonSet = "apps", "v1", "daemonsets", true;
-    /// How many proxies, which agents make.
+    /// The autoscaler of proxies, created by agents.
     HorizontalPodAutoscaler = "autoscaling", "v2", "horizontalpodautoscalers", true;
-    /// A kind of objects.
+    /// A CRD.
     CustomResourceDefinition = "apiextensions.k8s.io", "v1", "customresourcedefinitions", false;
     /// A class of Gateways.
     GatewayClass = "gateway.networking.k8s.io", "v1", "gatewayclasses", false;
-    /// A rule of the Gateway API's own about its definitions.
+    /// The Gateway API's admission policy for its CRDs.
     ValidatingAdmissionPolicy = "admissionregistration.k8s.io", "v1", "validatingadmissionpolicies", false;
-    /// Where it counts.
+    /// The binding of that policy.
     ValidatingAdmissionPolicyBinding = "admissionregistration.k8s.io", "v1", "validatingadmissionpolicybindings", false;
 }
 
@@ -118,7 +118,7 @@ impl InstallKind {
         KINDS.iter().map(|served| served.kind)
     }
 
-    /// The kind that is called so.
+    /// The kind with this `apiVersion` and name.
     #[must_use]
     pub fn of(api_version: &str, kind: &str) -> Option<Self> {
         Self::all().find(|known| known.kind() == kind && known.api_version() == api_version)
@@ -162,13 +162,13 @@ impl InstallKind {
         self.served().name
     }
 
-    /// Its name in addresses.
+    /// Its plural, as in API URLs.
     #[must_use]
     pub fn plural(self) -> &'static str {
         self.served().plural
     }
 
-    /// Whether its objects are in namespaces.
+    /// Whether its objects are namespaced.
     #[must_use]
     pub fn is_namespaced(self) -> bool {
         self.served().namespaced
@@ -180,13 +180,13 @@ impl InstallKind {
 pub struct InstallObject {
     /// When it is applied.
     pub step: Step,
-    /// What it is.
+    /// Its kind.
     pub kind: InstallKind,
-    /// Its namespace; `None` for kinds without.
+    /// Its namespace; `None` for cluster-scoped kinds.
     pub namespace: Option<String>,
     /// Its name.
     pub name: String,
-    /// All of it.
+    /// The whole manifest.
     pub content: Value,
 }
 
@@ -218,7 +218,7 @@ impl InstallObject {
         self
     }
 
-    /// How lists call it: `Role shop/reader`.
+    /// Its name in lists: `Role shop/reader`.
     #[must_use]
     pub fn place(&self) -> String {
         match &self.namespace {
@@ -227,7 +227,7 @@ impl InstallObject {
         }
     }
 
-    /// How messages call it: `Deployment envoy-gateway`.
+    /// Its name in messages: `Deployment envoy-gateway`.
     #[must_use]
     pub fn title(&self) -> String {
         format!("{} {}", self.kind.kind(), self.name)

@@ -1,34 +1,34 @@
-//! What an installation is made from.
+//! The inputs of an installation.
 
 use super::configuration::ConfigFile;
 use super::values::Values;
 use crate::diagnostic::{Diagnostic, FieldPath};
 
-/// The instance label of Envoy Gateway's chart when it is installed as its documentation says.
+/// The instance label of Envoy Gateway's chart when it is installed as documented.
 pub const DEFAULT_INSTANCE: &str = "eg";
 
-/// The reason of a value that can't be used.
+/// The reason of a fault in a value.
 const INVALID: &str = "Invalid";
 
-/// What an installation is made from.
+/// The inputs of an installation.
 #[derive(Clone, Debug)]
 pub struct Options {
     /// The namespace of the control plane.
     pub namespace: String,
-    /// The instance label, which a Deployment keeps for life: what Helm calls the release.
+    /// The instance label, Helm's release name. It can't change once the Deployment exists.
     pub instance: String,
-    /// The version of the agent, as the label says it.
+    /// The agent's version, for the version label.
     pub version: String,
     /// The configuration file.
     pub config: ConfigFile,
-    /// What can be set.
+    /// The user's values.
     pub values: Values,
-    /// An autoscaler says how many agents there are.
+    /// An autoscaler sets the number of agents.
     pub autoscaled: bool,
 }
 
 impl Options {
-    /// What can't be installed so, with the path in the values.
+    /// Validates the options. Fault paths refer to the values.
     #[must_use]
     pub fn faults(&self) -> Vec<Diagnostic> {
         let Self { namespace, instance, version: _, config, values, autoscaled } = self;
@@ -78,7 +78,7 @@ impl Options {
     }
 }
 
-/// What a DNS label is.
+/// The rule for DNS labels, for messages.
 const LABEL_RULE: &str = "use at most 63 of a-z, 0-9 and -, and neither begin nor end with -";
 
 fn is_label(text: &str) -> bool {

@@ -1,4 +1,4 @@
-//! The webhook through which proxies learn the zone of their node.
+//! The webhook that gives proxies the zone of their node.
 
 use serde_json::{Value, json};
 
@@ -6,7 +6,7 @@ use super::labels;
 use super::object::{InstallKind, InstallObject, Step};
 use super::options::Options;
 
-/// The webhook's name; the namespace makes it one for each control plane.
+/// The webhook's name, which includes the namespace to be unique per control plane.
 pub(super) fn name(options: &Options) -> String {
     format!("envoy-gateway-topology-injector.{}", options.namespace)
 }
@@ -56,7 +56,7 @@ pub(super) fn object(options: &Options) -> Option<InstallObject> {
     Some(InstallObject::new(Step::Webhook, InstallKind::MutatingWebhookConfiguration, content))
 }
 
-/// Where proxies can be; `None` for everywhere.
+/// The namespaces proxies can run in; `None` for all.
 fn fleet_namespaces(options: &Options) -> Option<Vec<String>> {
     if !options.config.file.gateway_namespace_mode() {
         return Some(vec![options.namespace.clone()]);

@@ -1,4 +1,4 @@
-//! What can be set of an installation: by flags, and as YAML in a file.
+//! The values of an installation, set by flags or in a YAML file.
 
 use std::collections::BTreeMap;
 
@@ -11,32 +11,32 @@ use crate::config::DEFAULT_DNS_DOMAIN;
 /// The image of the agent of this version.
 pub const DEFAULT_IMAGE: &str = concat!("ghcr.io/gateway-agent/gateway-agent:v", env!("CARGO_PKG_VERSION"));
 
-/// What can be set: by flags, and as YAML in a file.
+/// The values of an installation, set by flags or in a YAML file.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Values {
     /// The agent's image.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
-    /// When it is pulled: `Always`, `IfNotPresent`, `Never`.
+    /// The image pull policy: `Always`, `IfNotPresent` or `Never`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image_pull_policy: Option<String>,
     /// Secrets with the registry's credentials.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub image_pull_secrets: Vec<String>,
-    /// How many agents: one leads, all serve.
+    /// The number of agents: one is the leader, all serve proxies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replicas: Option<i32>,
     /// CPU and memory of one agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
-    /// The GatewayClass to make.
+    /// The GatewayClass to create.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gateway_class: Option<String>,
-    /// Whose namespace proxies run in; goes into the configuration file.
+    /// Which namespace proxies run in; written to the configuration file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace_mode: Option<NamespaceMode>,
-    /// The namespaces that are watched, empty for all; goes into the configuration file.
+    /// The watched namespaces, empty for all; written to the configuration file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub watch_namespaces: Option<Vec<String>>,
     /// The cluster's DNS domain.
@@ -45,16 +45,16 @@ pub struct Values {
     /// Labels nodes must have.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub node_selector: BTreeMap<String, String>,
-    /// Taints of nodes that are put up with.
+    /// Tolerations of the agent's pods.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tolerations: Vec<Toleration>,
-    /// Which nodes are liked.
+    /// Affinity of the agent's pods.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub affinity: Option<Affinity>,
     /// How agents spread over the cluster.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub topology_spread_constraints: Vec<TopologySpreadConstraint>,
-    /// Who is evicted last.
+    /// The PriorityClass of the agent's pods.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub priority_class_name: Option<String>,
     /// More labels of the agent's pods.
@@ -74,7 +74,7 @@ pub struct Values {
     pub service_annotations: BTreeMap<String, String>,
 }
 
-/// Whose namespace proxies run in.
+/// Which namespace proxies run in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NamespaceMode {
     /// The control plane's.
@@ -93,7 +93,7 @@ impl From<NamespaceMode> for KubernetesDeployModeType {
 }
 
 impl Values {
-    /// These values, with what `over` says instead.
+    /// These values, overridden by the ones set in `over`.
     #[must_use]
     pub fn overlaid(self, over: Self) -> Self {
         let Self {
@@ -147,7 +147,7 @@ impl Values {
         }
     }
 
-    /// The values that are remembered in the cluster: all but those that went into the configuration file.
+    /// The values stored in the cluster: all except the ones written to the configuration file.
     #[must_use]
     pub fn remembered(&self) -> Self {
         Self { namespace_mode: None, watch_namespaces: None, ..self.clone() }
@@ -159,7 +159,7 @@ impl Values {
         self.image.as_deref().unwrap_or(DEFAULT_IMAGE)
     }
 
-    /// How many agents.
+    /// The number of agents.
     #[must_use]
     pub fn replicas(&self) -> i32 {
         self.replicas.unwrap_or(1)
@@ -172,12 +172,12 @@ impl Values {
     }
 }
 
-/// `over` unless it says nothing.
+/// `over`, or `below` if `over` is empty.
 fn said<T>(over: T, below: T, says_nothing: impl Fn(&T) -> bool) -> T {
     if says_nothing(&over) { below } else { over }
 }
 
-/// Each request and limit by itself, so that `--cpu` doesn't forget the memory of a file.
+/// Merges each request and limit separately, so that `--cpu` keeps the memory set in a file.
 fn overlaid_resources(below: ResourceRequirements, over: ResourceRequirements) -> ResourceRequirements {
     let ResourceRequirements { claims, limits, requests } = over;
     let both = |below: Option<BTreeMap<_, _>>, over: Option<BTreeMap<_, _>>| match (below, over) {

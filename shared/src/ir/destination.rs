@@ -18,10 +18,10 @@ use std::sync::Arc;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RouteDestination {
-    /// Its name; the cluster goes by it.
+    /// Its name, also used as the cluster name.
     #[serde(default)]
     pub name: Arc<str>,
-    /// The name its statistics go by.
+    /// The name used in its statistics.
     pub stat_name: Option<Arc<str>>,
     /// Backends with their endpoints.
     pub settings: Vec<DestinationSetting>,
@@ -42,9 +42,9 @@ pub struct BackendCluster {
     pub setting: Option<DestinationSetting>,
     /// The object it was made from.
     pub metadata: Option<Arc<ResourceMetadata>>,
-    /// What traffic policies say for the cluster.
+    /// Traffic policy settings for the cluster.
     pub traffic: Option<ClusterTrafficFeatures>,
-    /// Whether upstreams are spoken to in the client's protocol.
+    /// Whether upstream connections use the client's HTTP version.
     pub use_client_protocol: Option<bool>,
 }
 
@@ -63,7 +63,7 @@ pub struct BackendClusterRef {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct DestinationSetting {
-    /// Its name; its cluster goes by it when each backend has one.
+    /// Its name, also used as the cluster name when each backend has its own cluster.
     #[serde(default)]
     pub name: Arc<str>,
     /// Whether the upstream is resolved from the request's host.
@@ -76,7 +76,7 @@ pub struct DestinationSetting {
     pub weight: Option<u32>,
     /// Its priority; 0 is the highest.
     pub priority: Option<u32>,
-    /// What its endpoints speak; none counts as HTTP or TCP, as the route needs.
+    /// The protocol of its endpoints; if not set, HTTP or TCP, depending on the route.
     #[serde(deserialize_with = "empty_as_none")]
     pub protocol: Option<AppProtocol>,
     /// Whether HTTP/1.1 is used although the route could do HTTP/2.
@@ -88,7 +88,7 @@ pub struct DestinationSetting {
     pub address_type: Option<DestinationAddressType>,
     /// Their IP family.
     pub ip_family: Option<IpFamily>,
-    /// TLS towards them.
+    /// Upstream TLS settings.
     pub tls: Option<Box<TlsUpstreamConfig>>,
     /// Changes to requests and responses for this backend only.
     pub filters: Option<Box<DestinationFilters>>,
@@ -115,7 +115,7 @@ pub struct DestinationEndpoint {
     pub port: u32,
     /// The path of a Unix domain socket.
     pub path: Option<String>,
-    /// Whether it finishes what it has and gets nothing new.
+    /// Whether it is draining and gets no new requests.
     #[serde(default, skip_serializing_if = "is_default")]
     pub draining: bool,
     /// The zone it is in.
@@ -151,11 +151,11 @@ pub struct DestinationFilters {
     pub remove_response_headers: Vec<String>,
     /// A credential to add to requests.
     pub credential_injection: Option<Box<CredentialInjection>>,
-    /// How host and path change on the way.
+    /// Host and path rewrites.
     pub url_rewrite: Option<Box<UrlRewrite>>,
 }
 
-/// What an endpoint speaks.
+/// The application protocol of an endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum AppProtocol {
     /// gRPC.
@@ -196,7 +196,7 @@ impl AppProtocol {
         }
     }
 
-    /// The protocol below, as the ports of Services name it.
+    /// The transport protocol, as written in a Service port.
     #[must_use]
     pub const fn transport(self) -> &'static str {
         match self {
@@ -232,7 +232,7 @@ impl BackendWeights {
         self.invalid.saturating_add(self.no_endpoints)
     }
 
-    /// Counts `weight` for what `setting` is; no weight counts nothing.
+    /// Adds `weight` to the valid, invalid or no-endpoints total, depending on `setting`. `None` counts as 0.
     pub fn add(&mut self, setting: &DestinationSetting, weight: Option<u32>) {
         let sum = if setting.invalid {
             &mut self.invalid
@@ -246,7 +246,7 @@ impl BackendWeights {
 }
 
 impl RouteDestination {
-    /// How much of the settings' weight is usable. Shared clusters aren't counted: their settings stand elsewhere.
+    /// How much of the settings' weight is usable. Shared clusters aren't counted: their settings are stored elsewhere.
     #[must_use]
     pub fn backend_weights(&self) -> BackendWeights {
         let mut weights = BackendWeights::default();
@@ -266,7 +266,7 @@ impl RouteDestination {
             || self.has_mixed_auto_sni()
     }
 
-    /// Whether domain names stand beside other addresses. IP addresses and sockets go together.
+    /// Whether domain names are mixed with other address types. IP addresses and sockets don't count as mixed.
     #[must_use]
     pub fn has_mixed_endpoints(&self) -> bool {
         let types = || self.settings.iter().filter_map(|setting| setting.address_type);

@@ -28,22 +28,22 @@ pub struct Infra {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ProxyInfra {
-    /// Labels, annotations and owner of what is made.
+    /// Labels, annotations and owner of the generated objects.
     pub metadata: Option<InfraMetadata>,
     /// Its name: the IR key.
     #[serde(default)]
     pub name: String,
-    /// The namespace it goes to.
+    /// The namespace it is deployed in.
     #[serde(default)]
     pub namespace: String,
-    /// How it is made.
+    /// Its EnvoyProxy configuration.
     #[serde(with = "typed")]
     pub config: Option<Box<EnvoyProxy>>,
     /// Ports it exposes.
     pub listeners: Vec<ProxyListener>,
-    /// Addresses it is asked to be reached at.
+    /// The addresses requested for it.
     pub addresses: Vec<String>,
-    /// OpenTelemetry collectors of its statistics.
+    /// OpenTelemetry collectors that receive its metrics.
     pub resolved_metric_sinks: Vec<ResolvedMetricSink>,
 }
 
@@ -59,17 +59,17 @@ pub struct ResolvedMetricSink {
     pub authority: String,
     /// Headers sent to it.
     pub headers: Vec<HttpHeader>,
-    /// Attributes of the proxy.
+    /// OpenTelemetry resource attributes of the proxy.
     pub resource_attributes: BTreeMap<String, String>,
-    /// Whether counters are sent as differences.
+    /// Whether counters are reported as deltas.
     #[serde(default, skip_serializing_if = "is_default")]
     pub report_counters_as_deltas: bool,
-    /// Whether histograms are sent as differences.
+    /// Whether histograms are reported as deltas.
     #[serde(default, skip_serializing_if = "is_default")]
     pub report_histograms_as_deltas: bool,
 }
 
-/// Labels, annotations and owner of what is made.
+/// Labels, annotations and owner of the generated objects.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct InfraMetadata {
@@ -94,7 +94,7 @@ pub struct ProxyListener {
     pub http3: Option<Http3Settings>,
 }
 
-/// The TCP ports that the containers of a proxy open for themselves: admin interface, statistics, shutdown manager, readiness.
+/// The TCP ports reserved by a proxy's own containers: admin interface, statistics, shutdown manager, readiness.
 pub const PORTS_OF_THE_PROXY: [i32; 4] = [19_000, 19_001, 19_002, 19_003];
 
 /// One port.
@@ -104,7 +104,7 @@ pub struct ListenerPort {
     /// Its name.
     #[serde(default)]
     pub name: String,
-    /// What it speaks.
+    /// Its protocol.
     pub protocol: ProtocolType,
     /// The port clients use.
     #[serde(default)]
@@ -114,7 +114,7 @@ pub struct ListenerPort {
     pub container_port: i32,
 }
 
-/// Serde for the fleet's configuration, which stands in the IR as a whole object with its kind.
+/// Serde for the fleet's EnvoyProxy, which is serialized in the IR as a whole object, with `apiVersion` and `kind`.
 mod typed {
     use crate::api::envoy_proxy::EnvoyProxy;
     use crate::api::kubernetes::metadata::Object;
@@ -123,7 +123,7 @@ mod typed {
     use serde::Serialize;
     use serde::Serializer;
 
-    /// The object as it is written.
+    /// The serialized form of the object.
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
     struct Written<'a> {
@@ -142,13 +142,13 @@ mod typed {
         written.serialize(serializer)
     }
 
-    /// Reads the object; that it says its kind changes nothing.
+    /// Deserializes the object, ignoring its `kind`.
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Box<EnvoyProxy>>, D::Error> {
         Option::deserialize(deserializer)
     }
 }
 
-/// What a port speaks.
+/// The protocol of a port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum ProtocolType {
@@ -165,7 +165,7 @@ pub enum ProtocolType {
 }
 
 impl ProtocolType {
-    /// The word it is written as.
+    /// Its serialized name.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {

@@ -19,14 +19,14 @@ pub struct ResourceMetadata {
     pub namespace: String,
     /// Its annotations meant for Envoy.
     pub annotations: Vec<MapEntry>,
-    /// The rule, listener or port of it.
+    /// The name of the rule, listener or port within the object.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub section_name: String,
-    /// Policies that shaped it.
+    /// Policies that were applied to it.
     pub policies: Vec<PolicyMetadata>,
 }
 
-/// A policy that shaped something.
+/// A reference to an applied policy.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PolicyMetadata {

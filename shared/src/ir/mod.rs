@@ -1,6 +1,6 @@
-//! The intermediate representation as data: what listeners, routes and destinations the inputs became.
+//! The intermediate representation (IR): the listeners, routes and destinations that the input objects translate to.
 //!
-//! Serialized, it is what Envoy Gateway v1.9.0 writes for its own, field for field.
+//! Its serialized form matches the IR of Envoy Gateway v1.9.0, field for field.
 
 pub mod destination;
 pub mod extensions;

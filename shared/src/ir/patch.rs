@@ -15,14 +15,14 @@ use serde_json::Value;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct EnvoyPatchPolicy {
-    /// Whose patches they are.
+    /// The policy's identity and status.
     #[serde(flatten)]
     pub status: EnvoyPatchPolicyStatus,
     /// The patches, in order.
     pub json_patches: Vec<JsonPatchConfig>,
 }
 
-/// Whose patches they are, and what came of them.
+/// The identity and status of an EnvoyPatchPolicy.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct EnvoyPatchPolicyStatus {
@@ -40,7 +40,7 @@ pub struct EnvoyPatchPolicyStatus {
 }
 
 impl EnvoyPatchPolicyStatus {
-    /// Whether it was refused, so that none of its patches is applied.
+    /// Whether the policy has `Accepted: False`, so that none of its patches is applied.
     #[must_use]
     pub fn is_refused(&self) -> bool {
         let ancestors = self.status.iter().flat_map(|status| &status.ancestors);
@@ -49,19 +49,19 @@ impl EnvoyPatchPolicyStatus {
     }
 }
 
-/// What came of the patches of one policy.
+/// The result of applying one policy's patches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Patched {
     /// The policy's name.
     pub name: String,
     /// Its namespace.
     pub namespace: String,
-    /// Why none of its patches is applied; none where all are.
+    /// Why none of its patches was applied; `None` if all were.
     pub fault: Option<Diagnostic>,
 }
 
 impl Patched {
-    /// Whether it is about this policy.
+    /// Whether this is the result for `policy`.
     #[must_use]
     pub fn is_of(&self, policy: &WrittenId) -> bool {
         let WrittenId { kind, key } = policy;
@@ -87,11 +87,11 @@ pub struct JsonPatchConfig {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JsonPatchOperation {
-    /// What is done.
+    /// The operation.
     pub op: JsonPatchOp,
-    /// Where, as a JSON pointer.
+    /// The target, as a JSON pointer.
     pub path: Option<String>,
-    /// Where, as a JSON path; a pointer is then taken from there.
+    /// The target, as a JSON path; `path` is then relative to it.
     pub json_path: Option<String>,
     /// The source of move and copy.
     pub from: Option<String>,
@@ -99,23 +99,23 @@ pub struct JsonPatchOperation {
     pub value: Option<Value>,
 }
 
-/// What a JSON patch does.
+/// The kind of a JSON patch operation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum JsonPatchOp {
-    /// Put a value where none was, or into a list.
+    /// Add a value, or insert one into a list.
     Add,
-    /// Take a value away.
+    /// Remove a value.
     Remove,
-    /// Put a value in place of another.
+    /// Replace a value.
     Replace,
     /// Copy a value from elsewhere.
     Copy,
-    /// Take a value from elsewhere.
+    /// Move a value from elsewhere.
     Move,
-    /// Require a value.
+    /// Check that a value equals the given one.
     Test,
-    /// A word that is no operation; kept so that the patch's status can name it.
+    /// An unknown operation; kept so that the patch's status can name it.
     #[serde(untagged)]
     Unknown(String),
 }
@@ -135,7 +135,7 @@ impl From<&str> for JsonPatchOp {
 }
 
 impl JsonPatchOp {
-    /// The word it is written as.
+    /// Its serialized name.
     #[must_use]
     pub fn as_str(&self) -> &str {
         match self {
@@ -158,7 +158,7 @@ impl From<&json_patch::JsonPatchOperation> for JsonPatchOperation {
 }
 
 impl JsonPatchOperation {
-    /// Whether no pointer, or the whole document, is meant.
+    /// Whether `path` is unset or empty (the whole document).
     #[must_use]
     pub fn is_path_empty(&self) -> bool {
         self.path.as_deref().is_none_or(str::is_empty)
@@ -170,7 +170,7 @@ impl JsonPatchOperation {
         self.json_path.as_deref().is_none_or(str::is_empty)
     }
 
-    /// The first thing wrong with how the operation is put together, if anything.
+    /// The first validation error of the operation, if any.
     #[must_use]
     pub fn validate(&self) -> Option<Diagnostic> {
         if self.path.is_none() && self.json_path.is_none() {

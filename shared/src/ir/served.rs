@@ -1,24 +1,24 @@
-//! What came of an intermediate representation on its way to proxies.
+//! The results of translating an IR to xDS.
 
 use std::sync::Arc;
 
 use super::patch::Patched;
 
-/// What statuses have to say of it. Nearly always it is nothing.
+/// The xDS translation results that statuses report. Nearly always empty.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Served {
-    /// What came of patches of resources.
+    /// The result of each patch policy.
     pub patched: Vec<Patched>,
-    /// Rules of routes that can't be served as they are written: they answer 500, or close connections.
+    /// Route rules that can't be served as written: they respond with 500, or close connections.
     pub refused: Vec<RefusedRule>,
 }
 
 /// A rule of a route that can't be served as it is written.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RefusedRule {
-    /// One of its routes, as the representation names it: `httproute/namespace/name/rule/0/match/0/*`. Below HTTP a route is one rule:
-    /// `tcproute/namespace/name`.
+    /// The IR name of one of the rule's routes: `httproute/namespace/name/rule/0/match/0/*`. A TCP, TLS or UDP route
+    /// counts as one rule: `tcproute/namespace/name`.
     pub route: Arc<str>,
-    /// Why, in words.
+    /// A human-readable reason.
     pub message: String,
 }

@@ -9,7 +9,7 @@ use crate::ir::route::string_match::StringMatch;
 use serde::Deserialize;
 use serde::Serialize;
 
-/// TLS options; on a listener the server's, on an upstream the client's.
+/// TLS options: server-side on a listener, client-side on an upstream.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TlsConfig {
@@ -17,7 +17,7 @@ pub struct TlsConfig {
     pub certificates: Vec<TlsCertificate>,
     /// Certificates to present to an upstream.
     pub client_certificates: Vec<TlsCertificate>,
-    /// The authority that signs the peer's certificates.
+    /// The CA that signs the peer's certificates.
     #[serde(alias = "CACertificate")]
     pub ca_certificate: Option<TlsCaCertificate>,
     /// Whether clients must present a certificate.
@@ -60,7 +60,7 @@ pub struct TlsConfig {
     /// Whether sessions are resumed by id.
     #[serde(default, skip_serializing_if = "is_default")]
     pub stateful_session_resumption: bool,
-    /// Fingerprints of the client's hello to compute.
+    /// The ClientHello fingerprints to compute.
     pub fingerprints: Vec<TlsFingerprintType>,
 }
 
@@ -71,7 +71,7 @@ pub struct TlsCertificate {
     /// The SDS name it is served under.
     #[serde(alias = "Name", default)]
     pub name: String,
-    /// An SDS server that has it; then the rest is empty.
+    /// The external SDS server that provides it; if set, the fields below are empty.
     pub sds: Option<SdsConfig>,
     /// PEM chain.
     #[serde(alias = "Certificate", default, skip_serializing_if = "Bytes::is_empty")]
@@ -84,14 +84,14 @@ pub struct TlsCertificate {
     pub ocsp_staple: Bytes,
 }
 
-/// A secret on a foreign SDS server.
+/// A secret on an external SDS server.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SdsConfig {
     /// Its name there.
     #[serde(default)]
     pub secret_name: String,
-    /// How to reach the server.
+    /// The scheme of the server's URL.
     #[serde(default)]
     pub scheme: String,
     /// The server's address.
@@ -114,7 +114,7 @@ pub struct TlsCrl {
     pub only_verify_leaf_certificate: bool,
 }
 
-/// An authority's certificates.
+/// A CA certificate bundle.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TlsCaCertificate {
@@ -124,7 +124,7 @@ pub struct TlsCaCertificate {
     /// PEM bundle.
     #[serde(default, skip_serializing_if = "Bytes::is_empty")]
     pub certificate: Bytes,
-    /// An SDS server that has them.
+    /// The external SDS server that provides them.
     pub sds: Option<SdsConfig>,
 }
 
@@ -148,13 +148,13 @@ pub struct TlsUpstreamConfig {
     /// Whether the endpoint's hostname is the server name.
     #[serde(rename = "autoSNIFromEndpointHostname", default, skip_serializing_if = "is_default")]
     pub auto_sni_from_endpoint_hostname: bool,
-    /// Whether the system's authorities are trusted.
+    /// Whether the system trust store is used.
     #[serde(default, skip_serializing_if = "is_default")]
     pub use_system_trust_store: bool,
     /// The options shared with listeners.
     #[serde(flatten)]
     pub tls: TlsConfig,
-    /// Accepted names of the upstream.
+    /// Accepted subject alternative names of the upstream.
     pub subject_alt_names: Vec<SubjectAltName>,
     /// Whether the upstream's certificate goes unchecked.
     #[serde(default, skip_serializing_if = "is_default")]

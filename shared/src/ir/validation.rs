@@ -11,12 +11,12 @@ pub(crate) fn fault(name: &str, message: impl Into<String>) -> Diagnostic {
     Diagnostic::new(FieldPath::field(name), REASON, message)
 }
 
-/// `faults` of the field `name`.
+/// Prefixes the paths of `faults` with the field `name`.
 pub(crate) fn within(name: &str, faults: Vec<Diagnostic>) -> impl Iterator<Item = Diagnostic> {
     faults.into_iter().map(move |fault| fault.within(name))
 }
 
-/// `faults` of element `index` of the list `name`.
+/// Prefixes the paths of `faults` with element `index` of the list `name`.
 pub(crate) fn within_item(name: &str, index: usize, faults: Vec<Diagnostic>) -> impl Iterator<Item = Diagnostic> {
     faults.into_iter().map(move |fault| fault.within_item(name, index))
 }

@@ -41,7 +41,7 @@ pub struct Xds {
     pub envoy_patch_policies: Vec<EnvoyPatchPolicy>,
     /// Changes to the order of HTTP filters, in order.
     pub filter_order: Vec<FilterPosition>,
-    /// What belongs to no listener or route.
+    /// Resources that belong to no listener or route.
     pub global_resources: Option<GlobalResources>,
     /// Policies to hand to an extension server as they are.
     pub extension_server_policies: Vec<UnstructuredRef>,
@@ -49,11 +49,11 @@ pub struct Xds {
     pub backend_clusters: Vec<BackendCluster>,
 }
 
-/// What belongs to no listener or route.
+/// Resources that belong to no listener or route.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GlobalResources {
-    /// The proxies' certificate towards the control plane.
+    /// The client certificate that proxies present to the control plane.
     pub envoy_client_certificate: Option<TlsCertificate>,
     /// The cluster of the proxies themselves, for zone-aware routing.
     pub proxy_service_cluster: Option<Arc<RouteDestination>>,

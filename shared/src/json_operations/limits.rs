@@ -1,20 +1,20 @@
-//! How far patches may go. Whoever may write an EnvoyProxy may write them, and a few lines can ask for more memory, stack or time than
-//! there is.
+//! Resource limits for patches. Anyone who can write an EnvoyProxy can write patches, and a few lines could exhaust
+//! memory, stack or time.
 
 use serde_json::Value;
 
-/// So many objects and lists may be inside each other; Envoy reads no more messages than that inside each other.
+/// The maximum nesting of objects and lists; Envoy doesn't parse messages nested deeper.
 const DEPTH: usize = 100;
-/// About what one value takes in memory beside its text, in bytes.
+/// The approximate memory overhead of one value, in bytes.
 const VALUE: usize = 100;
 
-/// So many bytes a JSON path may have.
+/// The maximum length of a JSON path, in bytes.
 const PATH_LENGTH: usize = 4096;
-/// So many brackets it may have inside each other: each multiplies the time to read it.
+/// The maximum nesting of brackets in a JSON path: each level multiplies the parse time.
 const PATH_DEPTH: usize = 6;
-/// So often it may search all levels (`..`).
+/// The maximum number of recursive descents (`..`) in a JSON path.
 const DESCENTS: usize = 2;
-/// So often it may find the same place (`[0, 0]`).
+/// How many times a JSON path may select the same location (`[0, 0]`).
 const REPEATS: usize = 64;
 
 /// How much patches may still add to documents, in bytes of memory.
@@ -24,16 +24,16 @@ pub struct Allowance(usize);
 impl Allowance {
     /// For a bootstrap or a manifest: Kubernetes stores no object that is much larger.
     pub const OBJECT: Self = Self(2 << 20);
-    /// For all that a fleet is served: enough to add a filter's settings to each of 20,000 routes.
+    /// For a fleet's whole xDS configuration: enough to add a filter's settings to each of 20,000 routes.
     pub const FLEET: Self = Self(128 << 20);
 
-    /// Takes what it costs to put `value` at `pointer`.
+    /// Deducts the cost of putting `value` at `pointer`.
     pub(super) fn put(&mut self, value: &Value, pointer: &str) -> Result<(), String> {
         self.take(pointer.len())?;
         self.put_below(value, pointer.matches('/').count())
     }
 
-    /// Takes what so many empty values cost.
+    /// Deducts the cost of this many empty values.
     pub(super) fn fill(&mut self, values: usize) -> Result<(), String> {
         self.take(values.saturating_mul(VALUE))
     }
@@ -60,7 +60,7 @@ impl Allowance {
     }
 }
 
-/// Checks that a JSON path can be read and followed in about the time of a walk through the document.
+/// Checks that a JSON path can be parsed and evaluated in about the time of one pass over the document.
 pub(super) fn check_path(path: &str) -> Result<(), String> {
     if path.len() > PATH_LENGTH {
         return Err(format!("is longer than {PATH_LENGTH} bytes"));
@@ -72,7 +72,7 @@ pub(super) fn check_path(path: &str) -> Result<(), String> {
     if bare.matches('$').count() > 1 {
         return Err("has `$` in a filter; compare with a value, or with a field below `@`".to_owned());
     }
-    // For each bracket that is open, how many parts it has so far.
+    // The number of comma-separated parts so far in each open bracket.
     let (mut open, mut repeats) = (Vec::new(), 1_usize);
     for character in bare.chars() {
         match character {
@@ -89,7 +89,7 @@ pub(super) fn check_path(path: &str) -> Result<(), String> {
     if repeats > REPEATS { Err(format!("names more than {REPEATS} alternatives; use `*` or a filter")) } else { Ok(()) }
 }
 
-/// A path without what stands in quotes.
+/// The path without its quoted strings.
 fn without_strings(path: &str) -> String {
     let (mut bare, mut quote, mut characters) = (String::new(), None, path.chars());
     while let Some(character) = characters.next() {

@@ -1,7 +1,7 @@
-//! JSON patches: the operations of RFC 6902, with JSON paths (RFC 9535) added, applied one by one.
+//! JSON patches: the operations of RFC 6902, extended with JSON paths (RFC 9535), applied one by one.
 //!
-//! As in Envoy Gateway, an operation with a JSON path is done at every place the path finds, and `add` makes the
-//! objects and lists that lead to its place.
+//! As in Envoy Gateway, an operation with a JSON path is applied at every location the path selects, and `add` creates
+//! missing parent objects and lists.
 
 mod limits;
 
@@ -23,7 +23,8 @@ const INVALID: &str = "Invalid";
 /// Applies `operations` to a bootstrap or a manifest, in order.
 ///
 /// # Errors
-/// Why the first one that fails can't be done; `document` is of no use then. The path begins at its index in `list`.
+/// The fault of the first operation that fails; `document` must then be discarded. The path begins at its index in
+/// `list`.
 pub fn apply(document: &mut Value, operations: &[JsonPatchOperation], list: &str) -> Result<(), Diagnostic> {
     let mut allowance = Allowance::OBJECT;
     operations.iter().enumerate().try_for_each(|(index, operation)| {
@@ -31,10 +32,10 @@ pub fn apply(document: &mut Value, operations: &[JsonPatchOperation], list: &str
     })
 }
 
-/// Applies one operation to `document`, and takes what it adds from `allowance`.
+/// Applies one operation to `document`, and deducts what it adds from `allowance`.
 ///
 /// # Errors
-/// Why it can't be done; `document` is of no use then. The path begins at the operation.
+/// When it fails; `document` must then be discarded. The path begins at the operation.
 pub fn apply_one(
     document: &mut Value,
     operation: &JsonPatchOperation,
@@ -45,7 +46,7 @@ pub fn apply_one(
     }
     let mut places = places(document, operation)?;
     if operation.op == JsonPatchOp::Remove {
-        // What goes from a list moves what is behind it.
+        // Last first, because removing a list item shifts the later ones.
         places.reverse();
     }
     for place in places {
@@ -67,7 +68,7 @@ pub fn apply_one(
     Ok(())
 }
 
-/// The places at which the `path` of an operation begins, as JSON pointers.
+/// The locations that the operation's `path` is relative to, as JSON pointers.
 fn places(document: &Value, operation: &JsonPatchOperation) -> Result<Vec<String>, Diagnostic> {
     let Some(said) = operation.json_path.as_deref().filter(|path| !path.is_empty()) else {
         return Ok(vec![String::new()]);
@@ -94,14 +95,14 @@ fn places(document: &Value, operation: &JsonPatchOperation) -> Result<Vec<String
     Ok(found)
 }
 
-/// A JSON path by the standard: what Envoy Gateway writes `@.name =~ "a.*"` is `search(@.name, "a.*")` there.
+/// Converts Envoy Gateway's `@.name =~ "a.*"` to the standard `search(@.name, "a.*")`.
 fn standard(path: &str) -> Cow<'_, str> {
     static MATCHES: OnceLock<Option<Regex>> = OnceLock::new();
     let matches = MATCHES.get_or_init(|| Regex::new(r#"(@[^\s=~!<>&|()]*)\s*=~\s*("[^"]*"|'[^']*')"#).ok());
     matches.as_ref().map_or(Cow::Borrowed(path), |matches| matches.replace_all(path, "search($1, $2)"))
 }
 
-/// A pointer, and one from there.
+/// Appends the relative pointer `below` to `pointer`.
 fn joined(pointer: &str, below: &str) -> String {
     if pointer.is_empty() || below.is_empty() {
         return format!("{pointer}{below}");
@@ -109,7 +110,7 @@ fn joined(pointer: &str, below: &str) -> String {
     format!("{}/{}", pointer.trim_end_matches('/'), below.strip_prefix('/').unwrap_or(below))
 }
 
-/// An operation at one place, in the form of RFC 6902.
+/// The operation at one location, in the form of RFC 6902.
 fn at(operation: &JsonPatchOperation, pointer: &str) -> Value {
     let JsonPatchOperation { op, path: _, json_path: _, from, value } = operation;
     let mut fields = Map::new();
@@ -120,7 +121,7 @@ fn at(operation: &JsonPatchOperation, pointer: &str) -> Value {
     Value::Object(fields)
 }
 
-/// Makes the objects and lists that lead to `pointer`: a list where the next step is a number or `-`.
+/// Creates the missing parents of `pointer`: a list where the next segment is a number or `-`, otherwise an object.
 fn make_way(document: &mut Value, pointer: &str, allowance: &mut Allowance) -> Result<(), String> {
     let steps: Vec<String> =
         pointer.split('/').skip(1).map(|step| step.replace("~1", "/").replace("~0", "~")).collect();
@@ -140,7 +141,7 @@ fn make_way(document: &mut Value, pointer: &str, allowance: &mut Allowance) -> R
     Ok(())
 }
 
-/// What is one step further, `null` where it would be next; nothing where it can't be.
+/// The child at `step`, inserted as `null` if it is a missing field or the next list item; `None` if it can't exist.
 fn child<'a>(place: &'a mut Value, step: &str) -> Option<&'a mut Value> {
     match place {
         Value::Object(fields) => Some(fields.entry(step).or_insert(Value::Null)),

@@ -1,4 +1,4 @@
-//! What is wrong before and after: each finding once, whoever it is told about.
+//! Compares the findings before and after. Each is listed once, however many objects report it.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::explain::report::{Finding, Severity};
 /// What makes two findings the same: code, object, field and cause.
 type Identity = (String, String, String, Option<String>, String);
 
-/// Every finding of both sides: what is new first, and the worst of it.
+/// The findings from before and after: new ones first, then by severity.
 pub(super) fn judged(was: &Facts<'_>, will: &Facts<'_>) -> Vec<Judged> {
     let (mut before, after) = (all(was), all(will));
     let of_after = after.into_iter().map(|(identity, finding)| {
@@ -30,10 +30,10 @@ pub(super) fn judged(was: &Facts<'_>, will: &Facts<'_>) -> Vec<Judged> {
     judged
 }
 
-/// What is wrong with any object that can be asked about.
+/// The findings of every object that can be explained.
 fn all(facts: &Facts<'_>) -> BTreeMap<Identity, Finding> {
     let objects = concern::objects(facts, &Filter::default()).into_iter();
-    // What is wrong with one that others use is found at these.
+    // Faults of a referenced object are found through the objects that use it.
     let objects = objects.filter(|(kind, _)| !matches!(kind, Kind::Used(_)));
     let findings = objects.flat_map(|(kind, key)| layers(facts, kind, &key)).flat_map(|layer| layer.findings);
     let of_interest = findings.filter(|finding| finding.severity != Severity::Info);
@@ -45,7 +45,7 @@ fn identity(finding: &Finding) -> Identity {
     (code.clone(), object.kind.clone(), object.key(), path.clone(), cause.clone())
 }
 
-/// Whether the object says itself that the finding doesn't count.
+/// Whether the object's annotation suppresses the finding.
 fn annotated(facts: &Facts<'_>, finding: &Finding) -> Option<Suppression> {
     let key = ObjectKey::new(&finding.object.namespace, &finding.object.name);
     let codes = facts.outcome.resources.metadata(&finding.object.kind, &key)?.annotations.get(SUPPRESS)?;

@@ -1,5 +1,5 @@
-//! What would come of applying manifests: what would be wrong, which statuses and resources of proxies would change, and which
-//! requests would get another answer. Both sides are translated by the code that serves.
+//! Previews the effect of applying manifests: findings, changes to statuses and proxy resources, and requests that
+//! would get a different response. Both states are translated by the same code that serves.
 
 mod findings;
 mod overlay;
@@ -21,16 +21,17 @@ use crate::explain::facts::sources::Sources;
 use crate::pipeline::{self, Outcome};
 use crate::resources::Resources;
 
-/// What would come of applying `objects` where `before` is. Advice names no other objects than `nameable` ones.
+/// Previews applying `objects` on top of `before`. Suggestions only name `nameable` objects.
 ///
-/// What isn't there yet because it takes time is taken for granted, and noted: the pods of a new Service, the answer of an
-/// issuer that nobody asked.
+/// Things that take time to appear are assumed to succeed, and are listed as assumptions: the pods of a new Service, or
+/// the response of an issuer that hasn't been queried yet.
 #[must_use]
 pub fn preview(before: &Resources, objects: &[AnyObject], config: &Config, nameable: &Nameable) -> Preview {
     preview_with(pipeline::Cache::default(), before, objects, config, nameable)
 }
 
-/// The same, where `cache` is what translations with `config` have left: only what differs from the last of them is translated.
+/// Like `preview`, with the `cache` of earlier translations with `config`: only changes since the last of them are
+/// translated.
 #[must_use]
 pub fn preview_with(
     mut cache: pipeline::Cache,
@@ -44,7 +45,8 @@ pub fn preview_with(
     if has_servers {
         assumed.push("extension servers change nothing of what is new: they aren't asked".to_owned());
     }
-    // What comes out as it was is kept, which tells what didn't change. But what waits for a server would stay as it was.
+    // The cache reuses unchanged output, which shows what didn't change. It is reset with extension servers, since
+    // output that waits for a server would stay stale.
     let mut translate = |resources: &Resources| {
         if has_servers {
             cache = pipeline::Cache::default();
@@ -70,7 +72,7 @@ pub fn preview_with(
     }
 }
 
-/// The input once everybody has answered who has still to be asked, if anybody has.
+/// The input resources with assumed responses for all pending external fetches; `None` if there are none.
 fn with_answers(outcome: &Outcome, assumed: &mut Vec<String>) -> Option<Resources> {
     let mut resources = outcome.resources.clone();
     let externals = resources.externals();

@@ -1,4 +1,4 @@
-//! Manifests laid over the objects there are, as an API server would after they were applied.
+//! Applies manifests on top of the existing objects, as an API server would.
 
 use std::collections::BTreeMap;
 
@@ -14,16 +14,16 @@ use crate::explain::report::Subject;
 use crate::install::changes;
 use crate::resources::{Resources, ServiceOwner, decode};
 
-/// The objects there would be.
+/// The objects after the manifests are applied.
 pub(super) struct Overlay {
     pub(super) resources: Resources,
-    /// What became of each object that was applied.
+    /// The change to each applied object.
     pub(super) applied: Vec<Applied>,
-    /// What is taken for granted.
+    /// The assumptions that were made.
     pub(super) assumed: Vec<String>,
 }
 
-/// `objects` over `before`. Of several with one name the last counts.
+/// Applies `objects` on top of `before`. With duplicates the last one wins.
 pub(super) fn over(before: &Resources, objects: &[AnyObject]) -> Overlay {
     let last: BTreeMap<(ObjectKind, ObjectKey), &AnyObject> =
         objects.iter().map(|object| ((object.row(), object.key()), object)).collect();
@@ -46,9 +46,9 @@ pub(super) fn over(before: &Resources, objects: &[AnyObject]) -> Overlay {
     overlay
 }
 
-/// What a cluster stores when `written` is applied over `there`.
+/// The object that a cluster stores when `written` is applied over the existing object `there`.
 fn stored(there: Option<&AnyObject>, written: &AnyObject, now: Option<Timestamp>) -> AnyObject {
-    // All of these can be written, and read again.
+    // All of these objects can be serialized and parsed again.
     let Ok(Value::Object(mut object)) = written.manifest() else { return written.clone() };
     match there.and_then(|there| there.manifest().ok()) {
         Some(there) => {
@@ -68,7 +68,7 @@ fn stored(there: Option<&AnyObject>, written: &AnyObject, now: Option<Timestamp>
         None => {
             let metadata = object.get_mut("metadata").and_then(Value::as_object_mut);
             if let (Some(metadata), Some(now)) = (metadata, now) {
-                // The oldest wins where two want the same, and nothing is younger than this.
+                // The oldest object wins a conflict, and a new object is the youngest.
                 metadata.entry("creationTimestamp").or_insert_with(|| now.to_string().into());
             }
         }
@@ -76,7 +76,7 @@ fn stored(there: Option<&AnyObject>, written: &AnyObject, now: Option<Timestamp>
     decode::object(written.row(), &Value::Object(object)).unwrap_or_else(|_| written.clone())
 }
 
-/// `written`, and what it leaves out as it is there: defaults, addresses, and what others wrote.
+/// Merges `written` over `there`, keeping the fields it omits: defaults, addresses, and fields set by others.
 fn filled(there: &Value, written: &Value) -> Value {
     match (there, written) {
         (Value::Object(there), Value::Object(written)) => {
@@ -95,7 +95,7 @@ fn filled(there: &Value, written: &Value) -> Value {
     }
 }
 
-/// What becomes of one object.
+/// Describes the change to one object.
 fn told(there: Option<&AnyObject>, made: &AnyObject, kind: ObjectKind, key: &ObjectKey) -> Applied {
     let generation = Some(made.metadata().generation).filter(|generation| *generation > 0);
     let object = Subject {
@@ -117,13 +117,13 @@ fn told(there: Option<&AnyObject>, made: &AnyObject, kind: ObjectKind, key: &Obj
 fn of_manifests(there: &AnyObject, made: &AnyObject) -> Vec<Field> {
     let (there, made) = (there.manifest().unwrap_or_default(), made.manifest().unwrap_or_default());
     let changes = changes::changes(&there, &made).into_iter();
-    // An agent forgets values of ConfigMaps that nobody reads.
+    // The agent drops the values of unused ConfigMaps.
     let is_forgotten =
         |change: &changes::Change| change.path.starts_with("data.") && change.before.as_deref() == Some("");
     changes.filter(|change| !is_forgotten(change)).map(Field::from).collect()
 }
 
-/// The keys whose values differ; nobody is shown the values.
+/// The keys whose values differ; the values are never shown.
 fn of_secrets(there: &Secret, made: &Secret) -> Vec<Field> {
     let keys = |secret: &Secret| secret.data.keys().chain(secret.string_data.keys()).cloned().collect::<Vec<_>>();
     let mut all = [keys(there), keys(made)].concat();
@@ -144,7 +144,7 @@ impl From<changes::Change> for Field {
     }
 }
 
-/// An endpoint for a Service that has none yet, at an address that is nobody's (RFC 5737).
+/// A placeholder endpoint for a Service that has none yet, at an address reserved for documentation (RFC 5737).
 fn endpoint(service: &Service, key: &ObjectKey) -> Option<AnyObject> {
     let ports = service.spec.ports.iter().flatten();
     let ports = ports.map(|port| json!({"name": port.name, "port": port.port, "protocol": port.protocol}));

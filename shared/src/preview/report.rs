@@ -1,9 +1,9 @@
-//! What would come of applying manifests, as data: what `-o json` prints, and what the tables are drawn from.
+//! The effect of applying manifests, as data: what `-o json` prints, and what the tables render.
 
 use crate::explain::report::{API_VERSION, Finding, Severity, Subject};
 use crate::trace::request::Request;
 
-/// What would come of applying manifests.
+/// The effect that applying manifests would have.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -14,20 +14,20 @@ pub struct Preview {
     pub kind: String,
     /// The objects of the manifests.
     pub objects: Vec<Applied>,
-    /// What is wrong, before or after; what is new comes first, and the worst of it.
+    /// The findings from before and after: new ones first, then by severity.
     pub findings: Vec<Judged>,
-    /// Conditions that would be others, of any object.
+    /// The status conditions that would change, on any object.
     pub statuses: Vec<StatusChange>,
-    /// What proxies would be sent otherwise.
+    /// The proxy resources that would change.
     pub resources: Vec<ResourceChange>,
-    /// Requests that would get another answer. Those are tried that the Routes concerned match.
+    /// Requests that would get a different response. Test requests are derived from the matches of the affected Routes.
     pub requests: Vec<RequestChange>,
-    /// How many such requests weren't tried: there are too many, or only a regular expression says what they are.
+    /// How many test requests were skipped, because there are too many or the match is a regular expression.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub untried: usize,
-    /// What was taken for granted, since only time can tell: a sentence each.
+    /// Assumptions about things that can't be known in advance, one sentence each.
     pub assumed: Vec<String>,
-    /// What is left out, since who asks may not read it: a sentence each.
+    /// What was omitted because the caller may not read it, one sentence each.
     pub hidden: Vec<String>,
 }
 
@@ -35,7 +35,7 @@ const fn is_zero(number: &usize) -> bool {
     *number == 0
 }
 
-/// What becomes of something.
+/// How an object or resource changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -44,7 +44,7 @@ pub enum Change {
     Created,
     /// It is different.
     Changed,
-    /// It goes.
+    /// It is removed.
     Removed,
     /// It stays as it is.
     Unchanged,
@@ -57,7 +57,7 @@ pub enum Change {
 pub struct Applied {
     /// The object.
     pub object: Subject,
-    /// What becomes of it.
+    /// How it changes.
     pub change: Change,
     /// Its fields that differ.
     pub fields: Vec<Field>,
@@ -68,22 +68,22 @@ pub struct Applied {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Field {
-    /// Where it is.
+    /// Its path.
     pub path: String,
-    /// What is there; absent for a new field.
+    /// The old value; absent for a new field.
     pub before: Option<String>,
-    /// What comes; absent for one that goes.
+    /// The new value; absent for a removed field.
     pub after: Option<String>,
 }
 
-/// A finding, and whether it is there already.
+/// A finding, and whether it already existed.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Judged {
-    /// Whether the manifests bring it.
+    /// Whether the manifests introduce it, leave it or fix it.
     pub state: FindingState,
-    /// Who said that it doesn't count; absent where it does.
+    /// How it was suppressed; absent if it wasn't.
     pub suppressed: Option<Suppression>,
     /// What is wrong.
     #[serde(flatten)]
@@ -103,93 +103,95 @@ pub enum FindingState {
     Fixed,
 }
 
-/// Who said that a finding doesn't count.
+/// How a finding was suppressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub enum Suppression {
-    /// Who asks.
+    /// By the caller, with a flag.
     Flag,
     /// The object's annotation [`SUPPRESS`].
     Annotation,
 }
 
-/// The annotation that says which findings on its object don't count: their codes, with commas between them.
+/// The annotation that suppresses findings on its object: a comma-separated list of codes.
 pub const SUPPRESS: &str = "explain.kubectl-gateway.io/suppress";
 
-/// One condition that would be another.
+/// One status condition that would change.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct StatusChange {
     /// The object.
     pub object: Subject,
-    /// What of it, or at which parent: `listener https`, `infra/edge:https`; empty for the object as a whole.
+    /// The listener or parent that the condition is for: `listener https`, `infra/edge:https`; empty for the object as
+    /// a whole.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub place: String,
     /// The condition's type.
     pub condition: String,
-    /// Its status and reason, `False (BackendNotFound)`; absent where it isn't there.
+    /// Its current status and reason, `False (BackendNotFound)`; absent for a new condition.
     pub before: Option<String>,
-    /// The same afterwards.
+    /// Its status and reason afterwards; absent for a removed condition.
     pub after: Option<String>,
-    /// What it says then.
+    /// Its message afterwards.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
 }
 
-/// One resource that a fleet would be sent otherwise.
+/// One resource of a fleet that would change.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct ResourceChange {
     /// The fleet's IR key.
     pub fleet: String,
-    /// What it is: `cluster`, `route configuration`.
+    /// Its type: `cluster`, `route configuration`.
     pub r#type: String,
     /// Its name.
     pub name: String,
-    /// What becomes of it.
+    /// How it changes.
     pub change: Change,
-    /// Its fields that differ, but for those that hold secrets.
+    /// Its fields that differ, except those that hold secrets.
     pub fields: Vec<Field>,
 }
 
-/// One request that would get another answer.
+/// One request that would get a different response.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct RequestChange {
     /// The request.
     pub request: Request,
-    /// The Route whose match it is made from; absent where who asks may not get that, and isn't told the request.
+    /// The Route whose match the request is derived from; absent if the caller may not get that Route, in which case
+    /// the request is hidden too.
     pub made_from: Option<Subject>,
     /// The Gateway it is sent to.
     pub gateway: Subject,
-    /// What comes of it now.
+    /// Its outcome now.
     pub before: Ending,
-    /// What would.
+    /// Its outcome afterwards.
     pub after: Ending,
 }
 
-/// What comes of a request.
+/// The outcome of a request.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Ending {
-    /// The Route that takes it.
+    /// The Route that matches it.
     pub route: Option<Subject>,
     /// The rule of that Route, from 0.
     pub rule: Option<usize>,
-    /// The answer.
+    /// The response.
     pub answer: String,
-    /// Whether that is one the authors of the Routes mean.
+    /// Whether the response is one that the Routes' authors intended.
     pub good: bool,
-    /// What happens on the way and doesn't happen otherwise.
+    /// The processing steps that occur in this outcome but not in the other.
     pub differs: Vec<String>,
 }
 
-/// Puts what is new first, and the worst of it.
+/// Sorts new findings first, then by severity.
 pub(super) fn sort(findings: &mut [Judged]) {
     findings.sort_by(|a, b| {
         let rank = |it: &Judged| (it.state, it.finding.severity);
@@ -198,7 +200,7 @@ pub(super) fn sort(findings: &mut [Judged]) {
 }
 
 impl Preview {
-    /// One of which nothing is known yet.
+    /// An empty preview.
     #[must_use]
     pub fn new() -> Self {
         Self {
@@ -215,14 +217,14 @@ impl Preview {
         }
     }
 
-    /// Adds what is wrong with the manifests themselves.
+    /// Adds findings on the manifests themselves.
     pub fn add(&mut self, findings: Vec<Finding>) {
         let judged = findings.into_iter().map(|finding| Judged { state: FindingState::New, suppressed: None, finding });
         self.findings.extend(judged);
         sort(&mut self.findings);
     }
 
-    /// Has findings with one of `codes` not count. They stay in the list.
+    /// Suppresses the findings with one of `codes`. They stay in the list.
     pub fn suppress(&mut self, codes: &[String]) {
         let is_meant = |finding: &Finding| codes.iter().any(|code| code.eq_ignore_ascii_case(&finding.code));
         for judged in self.findings.iter_mut().filter(|judged| is_meant(&judged.finding)) {
@@ -230,7 +232,7 @@ impl Preview {
         }
     }
 
-    /// Whether the manifests bring something that is wrong: an error, or a bad answer where there was a good one.
+    /// Whether the manifests introduce a problem: a new error, or a bad response in place of a good one.
     #[must_use]
     pub fn is_worse(&self) -> bool {
         let is_new = |judged: &Judged| {

@@ -1,4 +1,5 @@
-//! Requests that would get another answer: those are tried that the Routes match whose configuration differs.
+//! Finds requests that would get a different response, by testing the matches of the Routes whose configuration
+//! changes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,15 +16,15 @@ use crate::trace::report::Trace;
 use crate::trace::request::Request;
 use crate::trace::trace;
 
-/// The most requests that are tried: each is followed twice through all routes of its host.
+/// The maximum number of test requests: each is traced twice through all routes of its host.
 const MOST: usize = 200;
 
-/// The requests whose answer differs, and how many weren't tried.
+/// The requests whose response differs, and how many were skipped.
 pub(super) fn changes(was: &Facts<'_>, will: &Facts<'_>) -> (Vec<RequestChange>, usize) {
     let mut probes = Probes::default();
     let (before, after) = (&was.outcome.translation, &will.outcome.translation);
     let is_same = |a: &Arc<RouteFragment>, b: &Arc<RouteFragment>| Arc::ptr_eq(a, b) || a == b;
-    // What a Route wants itself comes first, then what may happen to those of listeners that change.
+    // Changed Routes come first, then Routes that may be affected by listener changes.
     for (id, route) in &after.routes {
         let older = before.routes.get(id);
         if older.is_none_or(|older| !is_same(older, route)) {
@@ -52,7 +53,7 @@ pub(super) fn changes(was: &Facts<'_>, will: &Facts<'_>) -> (Vec<RequestChange>,
     (tried.collect(), untried)
 }
 
-/// What would come of one request, where that is something else than now.
+/// Traces one request before and after; `None` if the outcome is the same.
 fn tried(
     was: &Facts<'_>,
     will: &Facts<'_>,
@@ -68,7 +69,7 @@ fn tried(
 }
 
 impl Ending {
-    /// What comes of a request, next to what `other` says of it.
+    /// The outcome of `trace`, with the steps in which it differs from `other`.
     fn of(trace: &Trace, other: &Trace) -> Self {
         let winner = trace.winner();
         let route = winner.and_then(|route| route.object.clone()).map(|route| {
@@ -82,7 +83,7 @@ impl Ending {
     }
 }
 
-/// What happens to a request on its way.
+/// The processing steps of a request.
 fn way(trace: &Trace) -> Vec<String> {
     let shared = trace.backends.iter().filter(|backend| backend.percent < 100);
     let shares = shared.map(|backend| format!("{} % goes to {}", backend.percent, backend.name));
@@ -99,7 +100,7 @@ struct Probes {
 }
 
 impl Probes {
-    /// Adds one request for each match of `route`, as `facts` have it.
+    /// Adds one request for each match of `route`, as translated in `facts`.
     fn of(&mut self, facts: &Facts<'_>, route: &RouteFragment) {
         let subject = facts.subject(route.kind.kind(), &route.key);
         for parent in &route.parents {
@@ -130,7 +131,7 @@ impl Probes {
     }
 }
 
-/// A request that `route` matches; `None` where only an expression tells which do.
+/// A request that `route` matches; `None` if a match is a regular expression.
 fn probe(route: &HttpRoute, scheme: &str, port: i32) -> Option<Request> {
     let host = match route.hostname.strip_prefix("*.") {
         Some(domain) => format!("any.{domain}"),
@@ -155,7 +156,7 @@ fn probe(route: &HttpRoute, scheme: &str, port: i32) -> Option<Request> {
     Request::parse(method, &format!("{scheme}://{host}:{port}{path}{query}"), &headers, None).ok()
 }
 
-/// Text that fits; `None` where only an expression tells.
+/// A string that satisfies the match; `None` for a regular expression.
 fn value(wanted: &StringMatch) -> Option<&str> {
     let StringMatch { name: _, exact, prefix, suffix, safe_regex: _, distinct: _, invert: _ } = wanted;
     exact.as_deref().or(prefix.as_deref()).or(suffix.as_deref())

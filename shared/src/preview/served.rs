@@ -1,4 +1,4 @@
-//! What proxies would be sent otherwise, resource by resource. Nobody is shown what is secret in it.
+//! Diffs the resources served to proxies. Secret values are never shown.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -37,8 +37,8 @@ pub(super) fn changes(was: &Outcome, will: &Outcome) -> Vec<ResourceChange> {
     found
 }
 
-/// Two versions of a route configuration without the virtual hosts that are the same in both: thousands of them take seconds to
-/// write as JSON. One stays, so that both still have a list.
+/// Strips the virtual hosts that two versions of a route configuration share, since serializing thousands of them to
+/// JSON takes seconds. One is kept, so that both still have a list.
 fn without_equal_hosts(older: &Resource, newer: &Resource) -> [Resource; 2] {
     let known: FxHashSet<_> = hosts(&older.body).collect();
     let equal: FxHashSet<_> = hosts(&newer.body).filter(|host| known.contains(host)).skip(1).collect();

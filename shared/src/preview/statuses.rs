@@ -1,4 +1,4 @@
-//! Conditions that would be others, of whatever object: those that were applied, and those that depend on them.
+//! The status conditions that would change, on the applied objects and on those that depend on them.
 
 use super::report::StatusChange;
 use crate::config::Config;
@@ -10,7 +10,7 @@ use crate::gatewayapi::status::object::{HeldFleets, Statuses};
 pub(super) fn changes(was: &Facts<'_>, will: &Facts<'_>, config: &Config) -> Vec<StatusChange> {
     let (held, served) = (HeldFleets::new(), [was, will].map(|facts| facts.outcome.served()));
     let [served_before, served_after] = &served;
-    // What depends on what runs is left out.
+    // Conditions that depend on live state are left out.
     let [before, after] =
         [(was.outcome, served_before), (will.outcome, served_after)].map(|(outcome, served)| Statuses {
             resources: &outcome.resources,
@@ -22,7 +22,7 @@ pub(super) fn changes(was: &Facts<'_>, will: &Facts<'_>, config: &Config) -> Vec
         });
     let mut found = Vec::new();
     for subject in after.changed_since(&before) {
-        // A status that comes with its object or goes with it is no news.
+        // Skip statuses that are created or deleted together with their object.
         let (Some(was), Some(will_be)) = (&before.of(&subject), &after.of(&subject)) else { continue };
         if was == will_be {
             continue;

@@ -1,8 +1,9 @@
-//! From the text of a manifest to objects, losing nothing silently: a field or kind we don't know is a warning, a value of
-//! the wrong type an error, each with its line, and neither stops the other objects.
+//! Decodes manifest text into objects, dropping nothing silently: an unknown field or kind is a warning and a value of
+//! the wrong type is an error, each with its line, and neither affects the other objects.
 //!
-//! Files people write become what a cluster would store if they were applied to it: without unknown fields, with the
-//! definitions' defaults, and nothing where a rule is broken. Objects that were read back from a cluster are that already.
+//! Hand-written files become what a cluster would store if they were applied: unknown fields are pruned, CRD defaults
+//! are filled in, and objects that fail validation are dropped. Objects read back from a cluster are already in that
+//! form.
 
 mod config;
 mod documents;
@@ -36,46 +37,46 @@ use kinds::Reading;
 use lines::Lines;
 use typed::{Mistake, message_of};
 
-/// What is said about a field no type has.
+/// The message for an unknown field.
 const UNKNOWN_FIELD: &str = "unknown field, it is ignored; check its spelling and place";
 
-/// The same of an object of a kind that isn't built yet: nothing of it may be passed over.
+/// The message for an unknown field in an object that is kept as written, where no field may be ignored.
 const UNKNOWN_TO_WRITTEN: &str = "unknown field, what it asks for can't be done; check its spelling and place";
 
-/// What becomes of what such a policy is attached to.
+/// The consequence of an invalid policy for its targets.
 const STAYS_CLOSED: &str = "until it is corrected, what the object may protect stays closed";
 
-/// The same where nobody can tell what that is.
+/// The consequence of an invalid policy whose targets can't be determined.
 const PROTECTS_NOTHING: &str =
     "until it is corrected, the object protects nothing: it isn't plain what it is attached to";
 
-/// What is said about a field of a policy that holds nothing.
+/// The message for a policy field that is null.
 const EMPTY: &str = "is empty, so it asks for nothing, as if it weren't there; fill it in or remove it";
 
-/// What is said about a field whose name begins with a capital.
+/// The message for a field name that begins with a capital letter.
 const CAPITALIZED: &str =
     "begins with a small letter, and is read as if it did here; correct it, a cluster would drop the field";
 
-/// What is said about a number where text belongs.
+/// The message for a number where a string is expected.
 const UNQUOTED: &str = "must be a string and is read as one here; put it in quotes, a cluster would refuse it";
 
-/// What a file held.
+/// The decoded contents of a file.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Decoded {
-    /// The objects that could be read, in the order of the file. One that stands there twice is here twice.
+    /// The objects that could be read, in file order. Duplicates are kept.
     pub objects: Vec<DecodedObject>,
-    /// Configurations of the control plane, which may lie beside the objects. What is wrong with them is said with them.
+    /// EnvoyGateway configurations found among the objects. Each carries its own findings.
     pub configurations: Vec<FoundConfig>,
-    /// Fields and objects that were passed over.
+    /// Fields and objects that were ignored.
     pub warnings: Vec<Finding>,
     /// Documents and objects that could not be read.
     pub errors: Vec<Finding>,
-    /// Objects that were passed over, with what `warnings` say of them: somebody may know them.
+    /// Objects of kinds we don't read, each with its entry in `warnings`. An extension server may handle them.
     pub foreign: Vec<(DecodedObject, Finding)>,
 }
 
 impl Decoded {
-    /// The same for somebody who knows objects of these kinds, too.
+    /// Moves the foreign objects of these kinds to `objects`, and removes their warnings.
     #[must_use]
     pub fn knowing(mut self, kinds: &[GroupVersionKind]) -> Self {
         for (object, finding) in std::mem::take(&mut self.foreign) {
@@ -95,7 +96,7 @@ impl Decoded {
     }
 }
 
-/// An object and where it stands.
+/// An object and its location in the file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DecodedObject {
     /// The object.
@@ -104,11 +105,11 @@ pub struct DecodedObject {
     pub line: usize,
     /// Which document of the file, from 0.
     pub document: usize,
-    /// Why a cluster would refuse it. A policy is read nevertheless: what it may protect has to be known.
+    /// Why a cluster would reject it. A policy is still read, because we need to know what it may protect.
     pub refused: Vec<Finding>,
 }
 
-/// Reads a manifest somebody wrote, which may not even be text. `source` names the file in messages.
+/// Reads a hand-written manifest from bytes, which may not be valid text. `source` names the file in messages.
 #[must_use]
 pub fn bytes(source: &str, bytes: &[u8]) -> Decoded {
     match text(bytes) {
@@ -119,10 +120,10 @@ pub fn bytes(source: &str, bytes: &[u8]) -> Decoded {
     }
 }
 
-/// The text that a file holds.
+/// Decodes a file as UTF-8 text.
 ///
 /// # Errors
-/// The line from which on it is none, and what to do.
+/// The line where it stops being valid text, and how to fix it.
 pub fn text(bytes: &[u8]) -> Result<&str, (usize, String)> {
     if bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff]) {
         let message = "the file is saved as UTF-16, as `>` of Windows PowerShell does; save it as UTF-8";
@@ -138,7 +139,7 @@ pub fn text(bytes: &[u8]) -> Result<&str, (usize, String)> {
     })
 }
 
-/// Reads a manifest somebody wrote: YAML or JSON, one document or many, with lists taken apart. `source` names the file in
+/// Reads a hand-written manifest: YAML or JSON, one document or many, with lists flattened. `source` names the file in
 /// messages.
 #[must_use]
 pub fn applied(source: &str, text: &str) -> Decoded {
@@ -151,12 +152,12 @@ pub fn manifests(source: &str, text: &str) -> Decoded {
     manifest(source, text, Form::Stored)
 }
 
-/// Who made the objects what they are.
+/// Where the objects come from.
 #[derive(Clone, Copy, PartialEq)]
 enum Form {
-    /// Their author.
+    /// Written by hand.
     Applied,
-    /// An API server.
+    /// Stored by an API server.
     Stored,
 }
 
@@ -184,7 +185,8 @@ fn manifest(source: &str, text: &str, form: Form) -> Decoded {
     reading.decoded
 }
 
-/// Reads a file that holds a `T` and no object, such as settings. `source` names it in messages.
+/// Reads a file that holds a plain `T` rather than a Kubernetes object, such as settings. `source` names it in
+/// messages.
 ///
 /// # Errors
 /// What is wrong with it, with its line.
@@ -206,12 +208,12 @@ pub fn plain<T: DeserializeOwned>(source: &str, text: &str) -> Result<T, Finding
     read(&value).map_err(|misfit| fault(&misfit.path(), message_of(misfit.message())))
 }
 
-/// What is said about YAML that has no form in JSON, such as a list as the name of a field.
+/// The message for YAML that can't be represented in JSON, such as a list used as a key.
 fn not_json(error: &serde_json::Error) -> String {
     format!("can't be written as JSON: {error}")
 }
 
-/// What happened to a line that can't be read, where it shows: the line where that was noticed, or the one before.
+/// Looks for a common cause of a YAML syntax error on the line where it was detected and the line before.
 fn mishap(text: &str, noticed: usize) -> Option<(usize, &'static str)> {
     let lines = text.lines().zip(1..).skip(noticed.saturating_sub(2)).take(2);
     let found = lines.filter_map(|(line, number)| {
@@ -229,13 +231,13 @@ fn mishap(text: &str, noticed: usize) -> Option<(usize, &'static str)> {
     found.last()
 }
 
-/// The line that words of the YAML parser name: `a simple key at line 10 column 3`.
+/// The line number in a YAML parser message, such as `a simple key at line 10 column 3`.
 fn line_in(words: &str) -> Option<usize> {
     let (_, behind) = words.split_once(" at line ")?;
     behind.split(' ').next()?.parse().ok()
 }
 
-/// The file that messages speak of.
+/// The file that findings refer to.
 #[derive(Clone, Copy)]
 struct Source<'a> {
     file: &'a str,
@@ -246,9 +248,9 @@ impl Source<'_> {
         Finding { file: self.file.to_owned(), line, document, object, path: path.to_owned(), message, instead: None }
     }
 
-    /// The tree of one document.
+    /// Parses one document.
     fn parse(self, document: &Document<'_>) -> Result<Value, Finding> {
-        // JSON is nearly YAML; its own parser takes what is left, such as tabs.
+        // JSON is almost a subset of YAML; the JSON parser handles the exceptions, such as tabs.
         if document.text.trim_start().starts_with(['{', '['])
             && let Ok(value) = serde_json::from_str(document.text)
         {
@@ -268,13 +270,14 @@ impl Source<'_> {
             if let Some((line, words)) = mishap(document.text, noticed) {
                 return told(line, words);
             }
-            // What was being scanned began where the mistake is; it is noticed only behind it.
+            // The mistake is where the scanned token began; the parser only detects it later.
             let (words, begun) = match text.split_once(", while scanning ") {
                 Some((_, alias)) if alias.starts_with("an alias") => ("a text that begins with * needs quotes", None),
                 Some((words, rest)) => (words, line_in(rest)),
                 None => (text.as_str(), None),
             };
-            // Lines are counted from where the document begins, and are named with the file.
+            // The parser counts lines from the start of the document, so drop its position: the finding has the file's
+            // line.
             let words = words.split_once(" at line ").map_or(words, |(words, _)| words);
             told(begun.unwrap_or(noticed), words)
         })
@@ -288,12 +291,12 @@ struct ReadingFile<'a> {
     decoded: Decoded,
 }
 
-/// Where an object stands while it is read.
+/// The location of the object being read.
 struct Place<'a> {
     document: &'a Document<'a>,
     /// Path to the object inside its document: empty, or `items[3]`.
     path: String,
-    /// Lines of the document, once somebody asked.
+    /// The document's line index, built on first use.
     lines: &'a mut Option<Lines>,
 }
 
@@ -303,7 +306,7 @@ impl Place<'_> {
         self.lines.get_or_insert_with(|| Lines::of(document.text, document.line)).line(path)
     }
 
-    /// A path inside the object, seen from the document.
+    /// Makes a path inside the object relative to the document.
     fn within(&self, path: &str) -> String {
         if path.is_empty() { self.path.clone() } else { lines::join(&self.path, path) }
     }
@@ -329,7 +332,7 @@ impl ReadingFile<'_> {
         self.decoded.warnings.push(self.finding(place, object, path, message));
     }
 
-    /// Reads one object. Members of a typed list may leave `apiVersion` and `kind` to it: `inherited`.
+    /// Reads one object. Items of a typed list may omit `apiVersion` and `kind`, and then use `inherited`.
     fn object(&mut self, mut place: Place<'_>, value: Value, inherited: Option<(&str, &str)>) {
         let Value::Mapping(mut map) = value else {
             let message = "an object is expected here, a mapping with apiVersion, kind and metadata".to_owned();
@@ -355,7 +358,7 @@ impl ReadingFile<'_> {
         let known = match kinds::reading(&api_version, &kind) {
             Reading::Known(kind) => kind,
             Reading::Configuration => return self.configuration(&mut place, map),
-            // A cluster refuses it. What was read back from one may be of a version to come.
+            // A cluster would reject it. An object read back from a cluster may just have a newer version.
             Reading::Unheard(message, instead) => {
                 let finding = self.finding(&mut place, identity, "", message);
                 let finding = Finding { instead: instead.map(Box::new), ..finding };
@@ -418,7 +421,8 @@ impl ReadingFile<'_> {
         }
     }
 
-    /// Makes of an object what a cluster would store, and tells what it would say. Nothing is left of one it would refuse.
+    /// Converts an object to what a cluster would store, and reports the cluster's warnings and errors. `None` if the
+    /// cluster would reject it.
     fn applied(
         &mut self,
         place: &mut Place<'_>,
@@ -449,8 +453,8 @@ impl ReadingFile<'_> {
         }
     }
 
-    /// Makes of a policy what a cluster would store. One that it would refuse is kept with the reasons, which close what it
-    /// covers.
+    /// Converts a policy to what a cluster would store. A policy that the cluster would reject is kept with the
+    /// reasons, so that its targets fail closed.
     fn policy(
         &mut self,
         place: &mut Place<'_>,
@@ -540,13 +544,13 @@ impl ReadingFile<'_> {
     }
 }
 
-/// The fields of a spec that hold `null`, as those do whose value isn't written yet.
+/// The `spec` fields that are `null`, which is how YAML reads a key without a value.
 fn empty_fields(object: &serde_json::Value) -> Vec<String> {
     let fields = object.get("spec").and_then(serde_json::Value::as_object).into_iter().flatten();
     fields.filter(|(_, value)| value.is_null()).map(|(name, _)| format!("spec.{name}")).collect()
 }
 
-/// `HTTPRoute shop/checkout`, as far as it can be told.
+/// The object's identity, such as `HTTPRoute shop/checkout`, as far as it is known.
 fn identity_of(kind: &str, map: &Mapping) -> String {
     let metadata = map.get("metadata");
     let text = |key: &str| metadata.and_then(|metadata| metadata.get(key)).and_then(Value::as_str);

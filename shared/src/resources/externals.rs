@@ -1,4 +1,5 @@
-//! What was answered to whom translation has to ask: by those who were asked, or by a file that tells it.
+//! External data that translation needs (OIDC discovery documents and Wasm modules), either fetched or read from a
+//! file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,23 +12,23 @@ use super::questions::{Issuer, ModuleSource, image_url};
 use super::read::{Read, ReadKind};
 use crate::reading::read;
 
-/// What came of asking, or why nothing did, in words.
+/// The result of a fetch, or an error message.
 pub type Answer<T> = Result<Arc<T>, Arc<str>>;
 
-/// The answers there are.
+/// The external data that is available.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Externals {
-    /// What issuers say of themselves, by their URL, as a file tells it. It is there from the beginning.
+    /// OIDC discovery results read from a file, by issuer URL. They are available from the start.
     pub oidc: BTreeMap<Arc<str>, Answer<Endpoints>>,
-    /// Wasm modules by their URL, as a file tells them.
+    /// Wasm modules read from a file, by URL.
     pub wasm: BTreeMap<Arc<str>, Answer<Module>>,
-    /// What issuers answered when they were asked.
+    /// OIDC discovery results that were fetched.
     pub issuers: BTreeMap<Arc<Issuer>, Answer<Endpoints>>,
     /// Modules that were fetched.
     pub modules: BTreeMap<Arc<ModuleSource>, Answer<Module>>,
 }
 
-/// Everything a translation wants to know.
+/// The external data that a translation needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Wanted {
     /// Issuers whose endpoints it needs.
@@ -36,43 +37,44 @@ pub struct Wanted {
     pub modules: BTreeSet<Arc<ModuleSource>>,
 }
 
-/// Where the parts of an issuer are.
+/// The endpoints of an OIDC issuer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Endpoints {
-    /// Where people log in.
+    /// The endpoint where users log in.
     #[serde(alias = "authorization_endpoint")]
     pub authorization_endpoint: String,
-    /// Where tokens are had.
+    /// The endpoint that issues tokens.
     #[serde(alias = "token_endpoint")]
     pub token_endpoint: String,
-    /// Where people log out.
+    /// The endpoint where users log out.
     #[serde(default, alias = "end_session_endpoint")]
     pub end_session_endpoint: Option<String>,
 }
 
-/// A Wasm module that is there.
+/// An available Wasm module.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Module {
-    /// Where proxies get it; none where that is the agent.
+    /// The URL that proxies download it from; `None` if the agent serves it.
     #[serde(default)]
     pub url: Option<String>,
     /// Its SHA-256, in hexadecimal digits.
     pub sha256: String,
-    /// That of the image it was in, where it was in one.
+    /// The SHA-256 of its OCI image, if it came from one.
     #[serde(default)]
     pub image_sha256: Option<String>,
-    /// Whether whoever fetched it held it against the checksum that was asked for then.
+    /// Whether it was verified against the requested checksum when it was fetched.
     #[serde(skip)]
     pub is_checked: bool,
 }
 
 impl Externals {
-    /// Reads them from YAML or JSON: under `oidc` and `wasm`, by URL, what is there or else `error`, why it isn't.
+    /// Reads external data from YAML or JSON. The keys `oidc` and `wasm` map each URL to its data, or to an `error`
+    /// message.
     ///
     /// # Errors
-    /// What can't be read, with its place.
+    /// What can't be parsed, with its location.
     pub fn read(text: &str) -> Result<Self, String> {
         #[derive(Default, Deserialize)]
         #[serde(default, deny_unknown_fields)]
@@ -91,21 +93,22 @@ impl Externals {
         })
     }
 
-    /// What an issuer says of itself, if it was asked: this question, or else the one that it replaces.
+    /// The discovery result for `issuer`. Until it is fetched, falls back to a successful result for a request that it
+    /// replaces.
     #[must_use]
     pub fn issuer(&self, issuer: &Issuer) -> Option<&Answer<Endpoints>> {
         let answered = self.issuers.get(issuer).or_else(|| self.oidc.get(&issuer.url));
         answered.or_else(|| good(self.issuers.iter().filter(|(before, _)| issuer.replaces(before))))
     }
 
-    /// A module, if somebody tried to fetch it, or else the one before it.
+    /// The fetch result for a module. Until it is fetched, falls back to the module that it replaces.
     #[must_use]
     pub fn module(&self, source: &ModuleSource) -> Option<&Answer<Module>> {
         let answered = self.modules.get(source).or_else(|| self.wasm.get(&source.url));
         answered.or_else(|| good(self.modules.iter().filter(|(before, _)| source.replaces(before))))
     }
 
-    /// What of `wanted` nobody has been asked for yet, by URL.
+    /// The URLs in `wanted` that have no result yet.
     #[must_use]
     pub fn lacking<'w>(&self, wanted: &'w Wanted) -> BTreeSet<&'w str> {
         let issuers = wanted.issuers.iter().filter(|issuer| self.issuer(issuer).is_none()).map(|issuer| &*issuer.url);
@@ -113,7 +116,7 @@ impl Externals {
         issuers.chain(modules).collect()
     }
 
-    /// The same, and all of `wanted` that nobody has been asked for yet as if it went well.
+    /// Adds a successful placeholder result for everything in `wanted` that has no result yet.
     #[must_use]
     pub fn answered_by(mut self, wanted: &Wanted) -> Self {
         for issuer in &wanted.issuers {
@@ -133,7 +136,7 @@ impl Externals {
         self
     }
 
-    /// The look-ups whose answer differs between `self` and `newer`.
+    /// The look-ups whose result differs between `self` and `newer`.
     pub(super) fn changed_reads<'e>(&'e self, newer: &'e Self) -> impl Iterator<Item = Read> + 'e {
         let issuers = self.issuers.keys().chain(newer.issuers.keys());
         let issuers = issuers.filter(|issuer| self.issuer(issuer) != newer.issuer(issuer)).map(Read::issuer);
@@ -143,12 +146,12 @@ impl Externals {
     }
 }
 
-/// The first good answer.
+/// The first successful result.
 fn good<'a, Q: 'a, T: 'a>(mut answers: impl Iterator<Item = (Q, &'a Answer<T>)>) -> Option<&'a Answer<T>> {
     answers.find_map(|(_, answer)| Some(answer).filter(|answer| answer.is_ok()))
 }
 
-/// The answers under `field` of a file.
+/// Parses the results under `field` of a file.
 fn answers<T: DeserializeOwned>(
     field: &str,
     written: Map<String, Value>,
@@ -165,7 +168,7 @@ fn answers<T: DeserializeOwned>(
 }
 
 impl<'r> FromIterator<&'r Read> for Wanted {
-    /// What look-ups ask for that no object answers.
+    /// Collects the look-ups for external data.
     fn from_iter<T: IntoIterator<Item = &'r Read>>(reads: T) -> Self {
         let mut wanted = Self::default();
         for read in reads {

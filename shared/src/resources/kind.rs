@@ -1,4 +1,5 @@
-//! All objects of one kind, by key: a persistent map, so that a copy costs nothing and a comparison only what differs.
+//! All objects of one kind, by key. A persistent map, so cloning is free and a diff takes time proportional to the
+//! changes.
 
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ pub struct Kind<T> {
     by_key: OrdMap<ObjectKey, Stored<T>>,
 }
 
-/// An object that is known to be equal to itself without a look at it: maps compare the neighbours of what changed, too.
+/// An object that is compared by pointer first, because a map diff also compares the unchanged neighbours of a change.
 #[derive(Debug)]
 pub(super) struct Stored<T>(pub(super) Arc<T>);
 
@@ -47,7 +48,7 @@ impl<T> Default for Kind<T> {
 }
 
 impl<T: Object + PartialEq> Kind<T> {
-    /// Puts `object` in the place of whatever had its key.
+    /// Inserts `object`, replacing any with the same key.
     pub fn insert(&mut self, object: Arc<T>) {
         self.by_key.insert(object.key(), Stored(object));
     }
@@ -102,7 +103,7 @@ impl<T: Object + PartialEq> Kind<T> {
         self.by_key.is_empty()
     }
 
-    /// What differs between `self` and `newer`. Costs in time what differs.
+    /// The differences between `self` and `newer`. Takes time proportional to the diff.
     pub fn changes<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = Change<'a, T>> {
         self.by_key.diff(&newer.by_key).map(|item| match item {
             DiffItem::Add(key, new) => Change { key, old: None, new: Some(&new.0) },
@@ -111,7 +112,7 @@ impl<T: Object + PartialEq> Kind<T> {
         })
     }
 
-    /// Whether one is a copy of the other, and neither was touched since.
+    /// Whether one is a clone of the other, and neither was modified since.
     pub(super) fn is_shared_with(&self, other: &Self) -> bool {
         self.by_key.ptr_eq(&other.by_key)
     }

@@ -1,51 +1,51 @@
-//! What translation wants to know that no object tells: who has to be asked, and with what.
+//! Requests for the external data that translation needs: OIDC discovery and Wasm modules.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// An OpenID Connect issuer, and whom to trust when it is asked.
+/// An OpenID Connect issuer, and the CAs to trust when querying it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Issuer {
     /// Its URL.
     pub url: Arc<str>,
-    /// The authorities (PEM) its certificate has to be from; empty for those of the system.
+    /// The CA certificates (PEM) to validate its certificate with; empty for the system trust store.
     pub authorities: Arc<str>,
 }
 
 impl Issuer {
-    /// Whether this is asked in the place of `before`, whose answer goes on until there is one to this.
+    /// Whether this request supersedes `before`, whose result stays in use until this one has a result.
     #[must_use]
     pub fn replaces(&self, before: &Self) -> bool {
         self.url == before.url
     }
 }
 
-/// Where a Wasm module is, and who wants it.
+/// The location of a Wasm module, and the extension that uses it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ModuleSource {
     /// The extension that runs it, by its name in the IR.
     pub extension: Arc<str>,
     /// Its URL; that of an image begins with [`IMAGE`] and ends with a tag or digest.
     pub url: Arc<str>,
-    /// The SHA-256 that the module has to have, or the image it is in, in small hexadecimal digits; none where any will do.
+    /// The required SHA-256 of the module or its image, in lowercase hexadecimal; `None` accepts any.
     pub sha256: Option<Arc<str>>,
-    /// Authorities (PEM) that are trusted beside those of the system.
+    /// CA certificates (PEM) that are trusted in addition to the system trust store.
     pub authorities: Arc<str>,
-    /// The login at the registry; none for what everybody may have.
+    /// The registry credentials; `None` for anonymous access.
     pub login: Option<Login>,
-    /// With another value here, what is there has to be fetched anew.
+    /// Changing this value forces the module to be fetched again.
     pub revision: Option<Arc<str>>,
 }
 
 impl ModuleSource {
-    /// Whether this is asked in the place of `before`, whose answer goes on until there is one to this.
+    /// Whether this request supersedes `before`, whose result stays in use until this one has a result.
     #[must_use]
     pub fn replaces(&self, before: &Self) -> bool {
         self.extension == before.extension
     }
 }
 
-/// The content of a Secret with logins at registries (`.dockerconfigjson`), which is never shown.
+/// Registry credentials from a Secret (`.dockerconfigjson`). They are never printed.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Login(pub Arc<[u8]>);
 
@@ -55,7 +55,7 @@ impl fmt::Debug for Login {
     }
 }
 
-/// What URLs of images begin with.
+/// The prefix of image URLs.
 pub const IMAGE: &str = "oci://";
 
 /// The URL of an image, with `latest` where it has neither tag nor digest.

@@ -1,4 +1,4 @@
-//! What a piece of translation looked up: the unit of "this depends on that".
+//! A look-up made during translation: the unit of dependency tracking.
 
 use std::sync::Arc;
 
@@ -26,18 +26,18 @@ pub enum ReadKind {
     ServiceImportEndpoints,
     /// The ReferenceGrants of one namespace, by its name.
     Grants,
-    /// What an OpenID Connect issuer says of itself, by its URL.
+    /// The discovery document of an OpenID Connect issuer, by its URL.
     Issuer(Arc<Issuer>),
     /// A Wasm module, by its URL.
     Module(Arc<ModuleSource>),
     /// The policies attached to one object by its name.
     AttachedTo(TargetKind),
-    /// The policies that select objects of a kind in one namespace by their labels; those that look beyond their own
-    /// namespace have no name.
+    /// The policies that select objects of a kind in one namespace by labels. Cross-namespace selectors are stored
+    /// under the empty name.
     Selecting(TargetKind),
 }
 
-/// One look-up, found or missed alike: a miss is an answer that a new object changes.
+/// One look-up, hit or miss: a miss is also a dependency, since a new object changes the result.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Read {
     /// The table.
@@ -47,7 +47,7 @@ pub struct Read {
 }
 
 impl ReadKind {
-    /// Whether no object answers it: somebody has to be asked.
+    /// Whether the look-up is for external data rather than for an object.
     #[must_use]
     pub const fn leads_out(&self) -> bool {
         matches!(self, Self::Issuer(_) | Self::Module(_))
@@ -67,13 +67,13 @@ impl Read {
         Self { kind, key: ObjectKey::new("", name) }
     }
 
-    /// The question what an issuer says of itself.
+    /// The look-up of an issuer's discovery document.
     #[must_use]
     pub fn issuer(issuer: &Arc<Issuer>) -> Self {
         Self::named(ReadKind::Issuer(Arc::clone(issuer)), &issuer.url)
     }
 
-    /// The question for a Wasm module.
+    /// The look-up of a Wasm module.
     #[must_use]
     pub fn module(source: &Arc<ModuleSource>) -> Self {
         Self::named(ReadKind::Module(Arc::clone(source)), &source.url)

@@ -1,4 +1,5 @@
-//! What objects refer to, read off their shape: rather one too many than one too few, so that a new field needs nothing here.
+//! Finds the references in objects by their JSON shape. It errs towards finding too many, so that new fields need no
+//! change here.
 
 use std::collections::BTreeSet;
 
@@ -8,18 +9,18 @@ use crate::api::any_object::AnyObject;
 use crate::api::kinds::ObjectKind;
 use crate::api::kubernetes::metadata::ObjectKey;
 
-/// The objects of the kind `wanted` that `object` may refer to. Whoever names no kind may mean a Secret.
+/// The objects of the kind `wanted` that `object` may refer to. A reference without a kind may be to a Secret.
 #[must_use]
 pub fn named_by(object: &AnyObject, wanted: ObjectKind) -> BTreeSet<ObjectKey> {
     let manifest = object.manifest().unwrap_or_default();
     named_in(object.row(), &manifest, wanted)
 }
 
-/// The same for the manifest of an object of `kind`.
+/// The objects of the kind `wanted` that the manifest of an object of `kind` may refer to.
 #[must_use]
 pub fn named_in(kind: ObjectKind, manifest: &Value, wanted: ObjectKind) -> BTreeSet<ObjectKey> {
     let mut named = BTreeSet::new();
-    // A grant only says who may.
+    // A ReferenceGrant only permits references; it makes none.
     let refers = kind.names().group.starts_with("gateway.") && kind != ObjectKind::ReferenceGrant;
     if let Some(spec) = manifest.get("spec").filter(|_| refers) {
         let namespace = manifest.pointer("/metadata/namespace").and_then(Value::as_str).unwrap_or_default();
@@ -28,7 +29,7 @@ pub fn named_in(kind: ObjectKind, manifest: &Value, wanted: ObjectKind) -> BTree
     named
 }
 
-/// The same for a reference, or something with references in it, that stands in an object of `namespace`.
+/// The objects of the kind `wanted` that `value`, a part of an object in `namespace`, may refer to.
 #[must_use]
 pub fn named_at(value: &Value, namespace: &str, wanted: ObjectKind) -> BTreeSet<ObjectKey> {
     let mut named = BTreeSet::new();

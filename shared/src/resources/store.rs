@@ -35,7 +35,7 @@ impl ServiceOwner {
         }
     }
 
-    /// The look-up that a slice of this owner answers.
+    /// The kind of look-up for the EndpointSlices of this owner.
     pub(crate) const fn read(self) -> ReadKind {
         match self {
             Self::Service => ReadKind::ServiceEndpoints,
@@ -44,7 +44,7 @@ impl ServiceOwner {
     }
 }
 
-/// Where an EndpointSlice stands in the index: by what it belongs to, then by its own name.
+/// The index key of an EndpointSlice: its owner, then its own name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct SliceKey {
     owner: ServiceOwner,
@@ -62,7 +62,7 @@ impl FromIterator<AnyObject> for Resources {
     }
 }
 
-/// Makes the store: a table for each kind, and everything that is asked of an object whatever its kind.
+/// Generates the store: a table for each kind, and the operations that work on any kind.
 macro_rules! store {
     (built { $($kind:ident: $($type:ident)::+ => $table:ident, $names:expr;)+ } written $written:tt) => {
         /// Every object translation may look at. A copy is cheap and shares what did not change.
@@ -85,7 +85,7 @@ macro_rules! store {
                 &self.$table
             })+
 
-            /// Puts an object in, in the place of whatever had its kind and key.
+            /// Inserts an object, replacing any with the same kind and key.
             pub fn insert(&mut self, object: AnyObject) {
                 self.forget_places(object.row(), &object.key());
                 self.note_places(&object);
@@ -95,7 +95,7 @@ macro_rules! store {
                 }
             }
 
-            /// Takes out the object of `kind` (as in a manifest) under `key`; says whether there was one.
+            /// Removes the object of `kind` (as in a manifest) under `key`, and returns whether it existed.
             pub fn remove_key(&mut self, kind: &str, key: &ObjectKey) -> bool {
                 match ObjectKind::named(kind) {
                     $(Some(ObjectKind::$kind) => {
@@ -161,7 +161,8 @@ macro_rules! store {
                 ))+
             }
 
-            /// The same as look-ups. Nobody looks up a slice or a grant by its key.
+            /// The changed objects as look-ups, except EndpointSlices and ReferenceGrants, which are never looked up by
+            /// key.
             fn changed_reads_by_key(&self, newer: &Self) -> FxHashSet<Read> {
                 let mut reads = FxHashSet::default();
                 $(if ![ObjectKind::EndpointSlice, ObjectKind::ReferenceGrant].contains(&ObjectKind::$kind)
@@ -178,7 +179,7 @@ macro_rules! store {
 kinds!(store);
 
 impl Resources {
-    /// Takes an object out: the one with the kind and key of `object`, whatever its content is now.
+    /// Removes the object with the kind and key of `object`, regardless of its content.
     pub fn remove(&mut self, object: &AnyObject) {
         self.remove_key(object.kind(), &object.key());
     }
@@ -215,7 +216,7 @@ impl Resources {
         }
     }
 
-    /// The ListenerSets that add to a Gateway, from the oldest to the youngest, then by namespace and name.
+    /// The ListenerSets whose parent is `gateway`, oldest first, then by namespace and name.
     #[must_use]
     pub fn listener_sets_of(&self, gateway: &ObjectKey) -> Vec<&Arc<ListenerSet>> {
         let first = (gateway.clone(), ObjectKey::new("", ""));
@@ -225,41 +226,42 @@ impl Resources {
         sets
     }
 
-    /// Says what time it is: certificates are judged by it. Without it none counts as expired or not yet valid.
+    /// Sets the current time, used to check certificate validity. Without it no certificate counts as expired or not
+    /// yet valid.
     pub const fn set_now(&mut self, now: Timestamp) {
         self.now = Some(now);
     }
 
-    /// What time it is, where that was said.
+    /// The current time, if it was set.
     #[must_use]
     pub const fn now(&self) -> Option<Timestamp> {
         self.now
     }
 
-    /// Puts these answers in the place of those there were.
+    /// Replaces the external data.
     pub fn set_externals(&mut self, externals: Arc<Externals>) {
         self.externals = externals;
     }
 
-    /// What was fetched for translation.
+    /// The external data fetched for translation.
     #[must_use]
     pub fn externals(&self) -> &Externals {
         &self.externals
     }
 
-    /// Puts these answers of extension servers in the place of those there were. No object depends on them: they are about what
-    /// is made of all.
+    /// Replaces the extension servers' responses. No object's translation depends on them: they apply to the resulting
+    /// xDS resources.
     pub fn set_answers(&mut self, answers: Arc<Answers>) {
         self.answers = answers;
     }
 
-    /// What extension servers answered.
+    /// The extension servers' responses.
     #[must_use]
     pub const fn answers(&self) -> &Arc<Answers> {
         &self.answers
     }
 
-    /// All objects of kinds that aren't built yet.
+    /// All objects that are kept as written: policies, and objects for extension servers.
     #[must_use]
     pub const fn written(&self) -> &WrittenObjects {
         &self.written
@@ -279,8 +281,8 @@ impl Resources {
         slices
     }
 
-    /// The look-ups whose answer differs between `self` and `newer`. The time is none: what depends on it says until when
-    /// it holds ([`Fleet::holds_until`](crate::gatewayapi::fleets::fleet::Fleet)).
+    /// The look-ups whose result differs between `self` and `newer`. The current time isn't a look-up: results that
+    /// depend on it record when they expire ([`Fleet::holds_until`](crate::gatewayapi::fleets::fleet::Fleet)).
     #[must_use]
     pub fn changed_reads(&self, newer: &Self) -> FxHashSet<Read> {
         let mut reads = self.changed_reads_by_key(newer);
@@ -313,7 +315,7 @@ impl Resources {
     }
 }
 
-/// Where a slice stands in the index: nowhere if no label says whose it is.
+/// The index keys of a slice; none if it has no owner label.
 fn slice_keys(slice: &EndpointSlice) -> impl Iterator<Item = SliceKey> {
     let own = slice.key();
     let labels = &slice.metadata.labels;

@@ -1,4 +1,4 @@
-//! Objects of kinds that aren't built yet, and which of them are attached to what.
+//! The objects that are kept as written (policies, and objects for extension servers), indexed by their targets.
 
 use std::sync::Arc;
 
@@ -11,16 +11,16 @@ use crate::api::kubernetes::metadata::ObjectKey;
 use crate::api::policy::target::TargetNamespaceFrom;
 use crate::api::written::{Target, Written, WrittenId, WrittenKind};
 
-/// All such objects.
+/// All objects that are kept as written.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct WrittenObjects {
     by_id: OrdMap<WrittenId, Arc<Written>>,
-    /// By the look-up that each of their targets answers.
+    /// Indexed by the look-up for each of their targets.
     by_target: OrdMap<(Read, WrittenId), Arc<Written>>,
 }
 
 impl WrittenObjects {
-    /// Puts `object` in the place of whatever had its kind and key.
+    /// Inserts `object`, replacing any with the same kind and key.
     pub(super) fn insert(&mut self, object: Arc<Written>) {
         if let Some(old) = self.by_id.insert(object.id.clone(), Arc::clone(&object)) {
             self.forget_targets(&old);
@@ -30,7 +30,7 @@ impl WrittenObjects {
         }
     }
 
-    /// Takes the object of `kind` (as in a manifest) under `key` out; says whether there was one.
+    /// Removes the object of `kind` (as in a manifest) under `key`, and returns whether it existed.
     pub(super) fn remove(&mut self, kind: &str, key: &ObjectKey) -> bool {
         let old = WrittenKind::named(kind).and_then(|kind| self.by_id.remove(&WrittenId { kind, key: key.clone() }));
         old.inspect(|old| self.forget_targets(old)).is_some()
@@ -59,7 +59,7 @@ impl WrittenObjects {
         self.by_id.values()
     }
 
-    /// Those of `kind` (as in a manifest), by namespace and name.
+    /// The objects of `kind` (as in a manifest), by namespace and name.
     pub fn of<'a>(&'a self, kind: &str) -> impl Iterator<Item = &'a Arc<Written>> + use<'a> {
         let kind = WrittenKind::named(kind);
         self.iter().filter(move |object| Some(object.id.kind) == kind)
@@ -77,7 +77,7 @@ impl WrittenObjects {
         self.by_id.is_empty()
     }
 
-    /// The policies that answer a look-up, by kind and key.
+    /// The policies that a look-up returns, by kind and key.
     pub(crate) fn looked_up(&self, read: Read) -> impl Iterator<Item = &Arc<Written>> {
         let kind = WrittenKind::ALL.first().copied().unwrap_or(WrittenKind::SecurityPolicy);
         let first = (read.clone(), WrittenId { kind, key: ObjectKey::new("", "") });
@@ -91,7 +91,7 @@ impl WrittenObjects {
         })
     }
 
-    /// The look-ups whose answers differ.
+    /// The look-ups whose result differs between `self` and `newer`.
     pub(super) fn changed_reads<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = Read> {
         self.by_target.diff(&newer.by_target).map(|item| match item {
             DiffItem::Add((read, _), _)
@@ -101,7 +101,7 @@ impl WrittenObjects {
     }
 }
 
-/// The look-ups that a policy answers.
+/// The look-ups that return this policy.
 fn reads(object: &Written) -> impl Iterator<Item = Read> {
     let own = &object.id.key.namespace;
     let by_itself = (object.id.kind == WrittenKind::Extension)

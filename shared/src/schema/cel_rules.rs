@@ -1,4 +1,4 @@
-//! Rules of a schema, in the Common Expression Language an API server evaluates.
+//! A schema's validation rules, in the Common Expression Language (CEL) that an API server evaluates.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash as _;
@@ -20,11 +20,12 @@ use crate::api::duration::Duration;
 #[derive(Debug)]
 pub(super) struct Rules {
     pub(super) all: Vec<Rule>,
-    /// Values that keep them, by content. A file is read anew for every edit, and thousands of routes have the same parent.
+    /// A cache of the hashes of values that passed. A file is reread on every edit, and thousands of routes have the
+    /// same parent.
     kept: Mutex<HashSet<u128>>,
 }
 
-/// So many values are remembered; beyond that, all are forgotten.
+/// The size at which the cache is cleared.
 const MOST_KEPT: usize = 1 << 16;
 
 impl Rules {
@@ -33,7 +34,7 @@ impl Rules {
         Self { all: rules.filter_map(Rule::new).collect(), kept: Mutex::default() }
     }
 
-    /// What is said about a value that breaks some. `seen` makes of it what rules see, which is needed at most once.
+    /// The messages of the rules that `value` breaks. `seen` converts it to a CEL value, and is called at most once.
     pub(super) fn broken<'v, F>(&self, value: &Value, seen: F) -> Vec<String>
     where
         F: FnOnce() -> Box<dyn Val + 'v>,
@@ -62,17 +63,17 @@ impl Rules {
     }
 }
 
-/// A rule and what is said when it is broken.
+/// A rule and its error message.
 #[derive(Debug)]
 pub(super) struct Rule {
     pub(super) text: String,
     message: String,
-    /// Parsed when it is asked for the first time.
+    /// Parsed on first use.
     parsed: OnceLock<Option<Expression>>,
 }
 
 impl Rule {
-    /// Reads a rule. One about what was stored before has nothing to say about an object that is new.
+    /// Reads a rule. Transition rules (`oldSelf`) are skipped, since they don't apply to a new object.
     fn new(rule: &Value) -> Option<Self> {
         let text = rule.get("rule")?.as_str()?.trim();
         let message = rule.get("message").and_then(Value::as_str).unwrap_or(text);
@@ -80,26 +81,26 @@ impl Rule {
         (!about_before).then(|| Self { text: text.to_owned(), message: message.to_owned(), parsed: OnceLock::new() })
     }
 
-    /// The rule as a tree; `None` for one that isn't understood, and a test holds that there is none.
+    /// The parsed rule; `None` if it doesn't parse, which a test rules out.
     pub(super) fn parsed(&self) -> Option<&Expression> {
         self.parsed.get_or_init(|| PrattParser::new().parse(&self.text).ok()).as_ref()
     }
 
-    /// Why it doesn't hold.
+    /// The error message, if the rule is broken.
     fn broken(&self, context: &Context<'_, '_>) -> Option<String> {
         let Some(parsed) = self.parsed() else { return Some(format!("can't be held against the rule {}", self.text)) };
         match cel::Value::resolve_val(parsed, context) {
             Ok(answer) if answer.downcast_ref::<CelBool>().is_some_and(|it| *it.inner()) => None,
-            // What a rule looks for and doesn't find breaks it, as in a cluster.
+            // An evaluation error, such as a missing field, breaks the rule, as in a cluster.
             Ok(_) | Err(_) => Some(self.message.clone()),
         }
     }
 }
 
-/// The functions rules may use: those of the language, and of Kubernetes' own those that are used.
+/// The functions available to rules: CEL's standard ones, and the Kubernetes extensions that our schemas use.
 static ENVIRONMENT: LazyLock<Arc<Env>> = LazyLock::new(|| {
     let mut env = Env::stdlib();
-    // A name that is taken already would be a fault of this list; a test uses every function.
+    // These only fail on a duplicate name, a bug in this list; a test uses every function.
     let _ = env.add_extension(extensions::strings);
     let _ = cel::add_overload!(env, fn duration: (CelString) -> Result<CelInt>);
     let _ = cel::add_overload!(env, fn is_ip: (CelString) -> CelBool, name = "isIP");
@@ -107,7 +108,7 @@ static ENVIRONMENT: LazyLock<Arc<Env>> = LazyLock::new(|| {
     Arc::new(env)
 });
 
-/// A span of time as its nanoseconds: spans are only compared.
+/// A duration as nanoseconds, since rules only compare durations.
 fn duration(text: &CelString<'_>) -> Result<CelInt, ExecutionError> {
     let duration: Duration = text.inner().parse().map_err(|fault| ExecutionError::function_error("duration", fault))?;
     Ok(CelInt::from(duration.as_nanos()))
@@ -117,7 +118,7 @@ fn is_ip(text: &CelString<'_>) -> CelBool {
     CelBool::from(text.inner().parse::<IpAddr>().is_ok())
 }
 
-/// Whether a text matches an expression. Those of rules are few, and compiled once.
+/// Whether a string matches a regular expression. Rules have few of them, so each is compiled once and cached.
 fn matches(text: &CelString<'_>, wanted: &CelString<'_>) -> Result<CelBool, ExecutionError> {
     static COMPILED: Mutex<Option<HashMap<String, Regex>>> = Mutex::new(None);
     let mut compiled = COMPILED.lock().unwrap_or_else(PoisonError::into_inner);

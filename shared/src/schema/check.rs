@@ -1,4 +1,4 @@
-//! Whether a value is what its schema says: type, form, bounds, what has to be there.
+//! Validates a value against its schema: type, format, bounds and required fields.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -13,7 +13,7 @@ use super::{Instead, Said};
 use crate::api::kubernetes::metadata::Timestamp;
 use crate::similar::similar;
 
-/// Notes everything that is wrong with `value`, and with what is inside it.
+/// Collects every fault of `value` and its children.
 pub(super) fn check(node: &Node, value: &Value, path: Path<'_>, faults: &mut Vec<Said>) {
     if !has_type(node.type_, value) {
         let fits = fitting(node, value);
@@ -79,8 +79,8 @@ fn is_whole(value: &Value) -> bool {
     value.is_i64() || value.is_u64()
 }
 
-/// The value as `node` takes it, where it is right but for its form: one item for a list, a number for text, text for a
-/// number.
+/// The value coerced to the type of `node`, if that makes it valid: an item to a list, a number to a string, a string
+/// to a number.
 pub(super) fn fitting(node: &Node, value: &Value) -> Option<Value> {
     let fitting = match (node.type_, value) {
         (type_, value) if has_type(type_, value) => value.clone(),
@@ -94,7 +94,7 @@ pub(super) fn fitting(node: &Node, value: &Value) -> Option<Value> {
     faults.is_empty().then_some(fitting)
 }
 
-/// A number as so many seconds, where `node` takes that and not the number alone.
+/// A number with the unit `s`, if `node` accepts that but not the bare number.
 fn in_seconds(node: &Node, value: &Value) -> Option<String> {
     let time = value.as_u64().filter(|_| node.type_ == Type::Text).map(|number| format!("{number}s"))?;
     let mut faults = Vec::new();
@@ -102,7 +102,7 @@ fn in_seconds(node: &Node, value: &Value) -> Option<String> {
     faults.is_empty().then_some(time)
 }
 
-/// How a value of another type is told from the one that is wanted.
+/// The message for a value of the wrong type.
 fn wrong_type(wanted: Type, found: &Value) -> String {
     let wanted = match wanted {
         Type::Mapping => "a mapping",
@@ -126,14 +126,14 @@ fn wrong_type(wanted: Type, found: &Value) -> String {
     }
 }
 
-/// A value in words of bearable length.
+/// A value as text, truncated for messages.
 fn short(value: &Value) -> String {
     const LONGEST: usize = 60;
     let text = value.to_string();
     if text.chars().count() <= LONGEST { text } else { text.chars().take(LONGEST).chain("…".chars()).collect() }
 }
 
-/// What is said of a value that isn't one of those allowed, and the one that may be meant.
+/// The message for a value outside the enum, and the value that may have been meant.
 fn not_allowed(allowed: &[Value], found: &Value) -> (String, Option<Value>) {
     let words: Vec<String> =
         allowed.iter().map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned)).collect();
@@ -147,7 +147,7 @@ fn not_allowed(allowed: &[Value], found: &Value) -> (String, Option<Value>) {
     (format!("must be {words}, not {}{near}", short(found)), instead)
 }
 
-/// What some forms are called, by how they begin.
+/// Descriptions of known patterns, by prefix of the pattern.
 const FORMS: &[(&str, &str)] = &[
     ("^((25[0-5]|", "an IP address such as 10.0.0.1; a name such as localhost belongs into `fqdn`"),
     ("((25[0-5]|", "a range of addresses such as 10.0.0.0/8"),
@@ -171,7 +171,7 @@ const FORMS: &[(&str, &str)] = &[
     ),
 ];
 
-/// Whether `text` has the form that `node` wants; where little is missing, that is what was meant.
+/// Checks `text` against the pattern of `node`, and suggests a fix if a small change makes it match.
 fn check_form(node: &Node, text: &str, path: Path<'_>, faults: &mut Vec<Said>) {
     let Some(pattern) = node.pattern.as_ref().filter(|pattern| !pattern.fits(text)) else { return };
     let form = FORMS.iter().find(|(form, _)| pattern.text.starts_with(form));
@@ -224,7 +224,7 @@ fn check_size(node: &Node, size: usize, what: &str, fault: &mut impl FnMut(Strin
     }
 }
 
-/// Items that can't be told apart by what their list goes by.
+/// Reports duplicate items in a list of type `set` or `map`.
 fn check_unique(node: &Node, items: &[Value], path: Path<'_>, faults: &mut Vec<Said>) {
     let Some(keys) = &node.unique_by else { return };
     let mut seen = BTreeSet::new();

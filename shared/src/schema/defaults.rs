@@ -1,10 +1,10 @@
-//! Defaults, at every level whose parent is there.
+//! Applies defaults at every level whose parent is present.
 
 use serde_json::Value;
 
 use super::node::Node;
 
-/// Puts into `value` what its author left out.
+/// Sets the omitted fields of `value` to their defaults.
 pub(super) fn fill(node: &Node, value: &mut Value) {
     match value {
         Value::Object(fields) => {

@@ -1,9 +1,10 @@
-//! What an API server does with an object that is applied to it: unknown fields go, defaults come, and what breaks a rule
-//! is refused. Done to files, so that they give what a cluster would give.
+//! Admission as an API server does it: prunes unknown fields, applies defaults and validates. It is applied to files,
+//! so that they give the same result as a cluster.
 //!
-//! The definitions are our own, made from the types (`crds`), and Gateway API's: `gateway_api/schemas.json.gz` holds the
-//! schemas of its release v1.6.1, experimental channel, without descriptions and statuses. They are under the Apache
-//! License 2.0, which stands beside them; `shared/tests/crds.rs` makes the file and holds that it is current.
+//! The schemas are our own, generated from the types (`crds`), and Gateway API's: `gateway_api/schemas.json.gz` holds
+//! the schemas of its release v1.6.1, experimental channel, without descriptions and statuses. They are under the
+//! Apache License 2.0, a copy of which is beside them; `shared/tests/crds.rs` writes the file and checks that it is
+//! current.
 
 mod cel_rules;
 mod check;
@@ -26,7 +27,7 @@ use node::Node;
 use path::Path;
 pub(crate) use prune::IGNORED;
 
-/// What one version of a kind may hold.
+/// The schema of one version of a kind.
 #[derive(Debug)]
 pub struct Definition {
     root: Node,
@@ -35,32 +36,32 @@ pub struct Definition {
 /// Definitions by `apiVersion` and kind; `None` where there is none.
 type Known = BTreeMap<(String, String), Option<Arc<Definition>>>;
 
-/// What there is to say about an object that was applied.
+/// The result of admitting an object.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Admitted {
-    /// Fields no definition knows, which are gone.
+    /// The unknown fields that were pruned.
     pub unknown: Vec<Said>,
-    /// What the object is refused for; empty where it is stored.
+    /// Validation errors; empty if the object is accepted.
     pub faults: Vec<Said>,
 }
 
-/// Something about a field.
+/// A message about a field.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Said {
     /// The field, such as `spec.rules[1].matches[0]`.
     pub path: String,
     /// What is wrong with it, and what to do.
     pub message: String,
-    /// What was meant, if that is plain.
+    /// A suggested fix, if one is obvious.
     pub instead: Option<Instead>,
 }
 
-/// What belongs in the place of something wrong.
+/// A suggested replacement for an invalid field.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Instead {
-    /// The field that was meant: the one at fault, or another one beside it.
+    /// The field that was meant: the one at fault, or a sibling.
     pub path: String,
-    /// What it is to hold.
+    /// The value to set.
     pub value: Value,
 }
 
@@ -71,7 +72,7 @@ impl Said {
 }
 
 impl Definition {
-    /// The definition of a kind, if one is known: those of Kubernetes itself aren't.
+    /// The definition of a kind, if there is one; Kubernetes' built-in kinds have none.
     #[must_use]
     pub fn of(api_version: &str, kind: &str) -> Option<Arc<Self>> {
         static KNOWN: Mutex<Known> = Mutex::new(BTreeMap::new());
@@ -95,9 +96,9 @@ impl Definition {
         Self { root: Node::new(&schema) }
     }
 
-    /// Makes of an object (without `apiVersion` and `kind`) what would be stored, and tells what there is to say.
+    /// Prunes, defaults and validates an object (without `apiVersion` and `kind`) in place.
     pub fn admit(&self, object: &mut Value) -> Admitted {
-        // A status is written apart from its object, never applied with it.
+        // The status is a subresource, and is never applied with its object.
         if let Value::Object(fields) = object {
             fields.remove("status");
         }
@@ -105,7 +106,7 @@ impl Definition {
         prune::prune(&self.root, object, Path::Root, &mut admitted.unknown);
         defaults::fill(&self.root, object);
         check::check(&self.root, object, Path::Root, &mut admitted.faults);
-        // Rules may rely on the types.
+        // CEL rules assume that the types are valid.
         if admitted.faults.is_empty() {
             rules::check(&self.root, object, Path::Root, &mut admitted.faults);
         }
@@ -117,12 +118,12 @@ impl Definition {
 static GATEWAY_API: LazyLock<Map<String, Value>> = LazyLock::new(|| {
     let mut text = String::new();
     let packed: &[u8] = include_bytes!("gateway_api/schemas.json.gz");
-    // A test reads the file.
+    // A test checks that the file can be read.
     let read = GzDecoder::new(packed).read_to_string(&mut text);
     read.ok().and_then(|_| serde_json::from_str(&text).ok()).unwrap_or_default()
 });
 
-/// What an API server wants of the metadata of every object.
+/// The schema that an API server enforces for the metadata of every object.
 fn metadata() -> Value {
     let name = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$";
     let text = json!({"type": "string"});

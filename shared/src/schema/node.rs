@@ -1,4 +1,4 @@
-//! A structural schema in the form it is asked in.
+//! A structural schema, parsed for validation.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::cel_rules::Rules;
 use super::pattern::Pattern;
 
-/// What a value may be.
+/// The type of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Type {
     Mapping,
@@ -16,7 +16,7 @@ pub(super) enum Type {
     Integer,
     Number,
     Truth,
-    /// A whole number or text.
+    /// An integer or a string.
     IntegerOrText,
     Any,
 }
@@ -26,7 +26,7 @@ pub(super) enum Type {
 pub(super) struct Node {
     pub(super) type_: Type,
     pub(super) properties: BTreeMap<String, Node>,
-    /// Of a mapping with names of the author's choice: what stands behind each.
+    /// `additionalProperties`: the schema of a map's values.
     pub(super) additional: Option<Box<Node>>,
     pub(super) items: Option<Box<Node>>,
     pub(super) keeps_unknown: bool,
@@ -36,21 +36,21 @@ pub(super) struct Node {
     pub(super) allowed: Vec<Value>,
     pub(super) format: String,
     pub(super) pattern: Option<Pattern>,
-    /// The least and the most a number may be.
+    /// The minimum and maximum of a number.
     pub(super) range: Bounds<f64>,
     /// How many characters, items or fields there may be.
     pub(super) size: Bounds<u64>,
-    /// Of a list: fields that tell its items apart; with none in it, the items themselves.
+    /// The key fields that make a list's items unique; if empty, the items themselves must be unique.
     pub(super) unique_by: Option<Vec<String>>,
-    /// More that must hold, one after the other.
+    /// Further schemas to check, in order.
     pub(super) also: Vec<Also>,
     pub(super) rules: Rules,
 }
 
-/// The least and the most.
+/// A minimum and a maximum.
 pub(super) type Bounds<T> = (Option<T>, Option<T>);
 
-/// How further schemas count.
+/// `allOf`, `anyOf`, `oneOf` and `not`.
 #[derive(Debug)]
 pub(super) enum Also {
     All(Vec<Node>),

@@ -1,8 +1,8 @@
-//! The way to a field, written out only when there is something to say about it.
+//! The path of a field, formatted only when it is reported.
 
 use std::fmt;
 
-/// A field, seen from the one around it.
+/// A field path, as a link to its parent.
 #[derive(Clone, Copy)]
 pub(super) enum Path<'a> {
     Root,
@@ -11,7 +11,7 @@ pub(super) enum Path<'a> {
 }
 
 impl Path<'_> {
-    /// The way to another field of the same object.
+    /// The path of a sibling field.
     pub(super) fn beside(self, name: &str) -> String {
         match self {
             Self::Field(around, _) => Path::Field(around, name).to_string(),

@@ -1,10 +1,10 @@
-//! The form that text must have, as an API server reads it.
+//! A schema's `pattern`, interpreted as an API server does.
 
 use std::sync::OnceLock;
 
 use regex::Regex;
 
-/// A form of text. Compiled when a text is held against it for the first time.
+/// A regular expression, compiled on first use.
 #[derive(Debug)]
 pub(super) struct Pattern {
     pub(super) text: String,
@@ -16,13 +16,13 @@ impl Pattern {
         Self { text: text.to_owned(), compiled: OnceLock::new() }
     }
 
-    /// Whether `text` has this form. A pattern that isn't one fits nothing; a test holds that there is none.
+    /// Whether `text` matches. An invalid pattern matches nothing; a test checks that there is none.
     pub(super) fn fits(&self, text: &str) -> bool {
         self.compiled.get_or_init(|| expression(&self.text)).as_ref().is_some_and(|it| it.is_match(text))
     }
 }
 
-/// A regular expression as an API server reads it: classes know ASCII alone.
+/// Compiles a regular expression as an API server does: `\w` and `\d` match only ASCII.
 pub(super) fn expression(text: &str) -> Option<Regex> {
     Regex::new(&text.replace(r"\w", "[0-9A-Za-z_]").replace(r"\d", "[0-9]")).ok()
 }

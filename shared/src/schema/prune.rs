@@ -1,4 +1,4 @@
-//! Fields a definition doesn't know go; `null` is the same as absence.
+//! Prunes unknown fields; `null` is the same as an absent field.
 
 use serde_json::Value;
 
@@ -8,10 +8,10 @@ use super::path::Path;
 use super::{Instead, Said};
 use crate::similar::similar;
 
-/// What becomes of a field nobody knows.
+/// The part of the message that says what happens to an unknown field.
 pub(crate) const IGNORED: &str = "it is ignored as a cluster ignores it";
 
-/// Takes out of `value` what `node` doesn't know, and notes it.
+/// Removes the fields of `value` that `node` doesn't define, and records them.
 pub(super) fn prune(node: &Node, value: &mut Value, path: Path<'_>, unknown: &mut Vec<Said>) {
     match value {
         Value::Object(fields) if node.type_ == Type::Mapping => fields.retain(|name, value| {
@@ -36,7 +36,7 @@ pub(super) fn prune(node: &Node, value: &mut Value, path: Path<'_>, unknown: &mu
     }
 }
 
-/// What is said about the field `name`, which `node` doesn't have.
+/// The message for the field `name`, which `node` doesn't define.
 fn said(node: &Node, name: &str, value: &Value, path: Path<'_>) -> Said {
     let Some(near) = similar(name, node.properties.keys().map(String::as_str)).first().copied() else {
         return Said::new(path, format!("unknown field, {IGNORED}; check its spelling and place"));

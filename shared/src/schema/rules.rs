@@ -1,4 +1,4 @@
-//! Whether a value keeps the rules of its schema: those between fields.
+//! Checks a value against its schema's CEL rules, which relate fields to each other.
 
 use std::collections::HashMap;
 
@@ -10,7 +10,7 @@ use super::node::Node;
 use super::path::Path;
 use super::{Instead, Said};
 
-/// Notes every rule that `value`, or something inside it, breaks.
+/// Collects every rule that `value` or one of its children breaks.
 pub(super) fn check(node: &Node, value: &Value, path: Path<'_>, faults: &mut Vec<Said>) {
     let broken = node.rules.broken(value, || seen_by_rules(node, value));
     let meant = if broken.is_empty() { None } else { with_slash(node, value) };
@@ -41,7 +41,7 @@ pub(super) fn check(node: &Node, value: &Value, path: Path<'_>, faults: &mut Vec
     }
 }
 
-/// The path of a match that lacks only the slash at its beginning.
+/// The corrected path of a match that only lacks the leading slash.
 fn with_slash(node: &Node, value: &Value) -> Option<String> {
     let path = value.get("value")?.as_str().filter(|path| !path.starts_with('/'))?;
     let path = format!("/{path}");
@@ -50,7 +50,7 @@ fn with_slash(node: &Node, value: &Value) -> Option<String> {
     node.rules.broken(&whole, || seen_by_rules(node, &whole)).is_empty().then_some(path)
 }
 
-/// A value as rules see it. Fields whose names are words of the language have other names there.
+/// Converts a value to CEL. Field names that are reserved words in CEL are escaped.
 fn seen_by_rules<'v>(node: &Node, value: &'v Value) -> Box<dyn Val + 'v> {
     match value {
         Value::Null => Box::new(CelNull),

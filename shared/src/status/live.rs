@@ -1,19 +1,19 @@
-//! What is known of running fleets: what a Gateway's `Programmed` condition and its addresses are read off.
+//! The live state of fleets, from which a Gateway's `Programmed` condition and addresses are derived.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Every fleet somebody runs for us, by IR key. A fleet that isn't here has no object yet.
+/// The live state of every running fleet, by IR key. A fleet that is missing here has no objects yet.
 pub type LiveFleets = BTreeMap<Arc<str>, LiveFleet>;
 
-/// What is known of one fleet's objects.
+/// The live state of one fleet's objects.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LiveFleet {
     /// The Service clients come through; `None` while there is none.
     pub service: Option<LiveService>,
     /// The Deployment or DaemonSet; `None` while there is none.
     pub workload: Option<LiveWorkload>,
-    /// What stands in the way of making or changing an object of this fleet, in words: object, cause, remedy.
+    /// Why an object of this fleet can't be created or updated, as a message: object, cause, remedy.
     pub problem: Option<String>,
 }
 
@@ -23,8 +23,8 @@ pub struct LiveService {
     /// Where clients reach it, in the order the cluster gives. A Service of type ClusterIP has its cluster addresses
     /// here, one of type NodePort the addresses of the nodes, one of type LoadBalancer those of its balancer.
     pub addresses: Vec<LiveAddress>,
-    /// The addresses it has because the Gateway asks for them: its external IPs (`spec.externalIPs`), or where it has
-    /// none its cluster addresses, without `None`. They are shown instead of `addresses` for a Gateway that asks.
+    /// The addresses that the Gateway requested: the Service's `spec.externalIPs`, or else its cluster IPs, excluding
+    /// `None`. They are shown instead of `addresses` for a Gateway that requests addresses.
     pub fixed: Vec<String>,
 }
 
@@ -40,7 +40,7 @@ pub enum LiveAddress {
 /// The Deployment or DaemonSet of a fleet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LiveWorkload {
-    /// How many proxies there are to be.
+    /// The desired number of proxies.
     pub desired: i32,
     /// How many exist in any state.
     pub existing: i32,

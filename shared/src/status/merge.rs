@@ -1,5 +1,5 @@
-//! Putting what we say into the status an object has: our words in the place of our older ones, everybody else's
-//! untouched and where they were (design §6 rules 2 and 9).
+//! Merges our status into an object's current status: our entries are replaced, while other controllers' entries keep
+//! their content and position (design §6 rules 2 and 9).
 
 use serde_json::{Map, Value, json};
 
@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 pub enum Claim {
     /// All of it: an object has one controller.
     All,
-    /// All of it but conditions of types that we say nothing about.
+    /// All of it, except conditions of types that we don't set.
     Conditions,
     /// Entries of `parents` with our name as `controllerName`.
     Parents,
@@ -19,7 +19,7 @@ pub enum Claim {
 /// A list in a status that controllers share.
 struct SharedList {
     name: &'static str,
-    /// The field that says what an entry is about.
+    /// The field that identifies an entry.
     reference: &'static str,
     /// The most entries it can have (the CRDs' limits).
     most: usize,
@@ -28,21 +28,21 @@ struct SharedList {
 const PARENTS: SharedList = SharedList { name: "parents", reference: "parentRef", most: 32 };
 const ANCESTORS: SharedList = SharedList { name: "ancestors", reference: "ancestorRef", most: 16 };
 
-/// What the API server fills into a reference that says nothing of it.
+/// The API server's defaults for a reference's group and kind.
 const DEFAULT_GROUP: &str = "gateway.networking.k8s.io";
 const DEFAULT_KIND: &str = "Gateway";
 
-/// What we say about an object.
+/// The status we want for an object.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Said {
-    /// The status; `None` when we say nothing.
+    /// The status; `None` if we report none.
     pub status: Option<Value>,
-    /// References to parents of which we say nothing now, and don't take back what we said either.
+    /// References to parents whose existing entries we neither update nor remove.
     pub left_alone: Vec<Value>,
 }
 
-/// The status to write in the place of `current`, where we, `controller`, say `desired`; `None` when nothing but times
-/// would change. Conditions that hold, or don't, as before keep their `lastTransitionTime`; others get `now` (RFC 3339).
+/// The status to write instead of `current`, given that `controller` (us) wants `desired`; `None` if only timestamps
+/// would change. Conditions whose status is unchanged keep their `lastTransitionTime`; others get `now` (RFC 3339).
 #[must_use]
 pub fn merge(claim: Claim, current: Option<&Value>, desired: Said, controller: &str, now: &str) -> Option<Value> {
     let merged = match claim {
@@ -54,7 +54,7 @@ pub fn merge(claim: Claim, current: Option<&Value>, desired: Said, controller: &
     (current != Some(&merged)).then_some(merged)
 }
 
-/// Takes times over from `old`: of conditions by type, and of those in entries by name or reference.
+/// Carries over transition times from `old`, matching conditions by type and entries by name or reference.
 fn keep_times(mut new: Value, old: Option<&Value>, now: &str) -> Value {
     for condition in elements(&mut new, "conditions") {
         let earlier = list(old, "conditions").iter().find(|old| old.get("type") == condition.get("type"));
@@ -76,12 +76,12 @@ fn keep_times(mut new: Value, old: Option<&Value>, now: &str) -> Value {
     new
 }
 
-/// Whether two entries of a list of ours are about the same: a listener's name, or an object.
+/// Whether two entries have the same listener name or ancestor.
 fn same_entry(a: &Value, b: &Value) -> bool {
     a.get("name") == b.get("name") && about(a, "ancestorRef") == about(b, "ancestorRef")
 }
 
-/// Puts the conditions of `current` that are not ours where they were.
+/// Keeps the conditions of `current` that aren't ours, in their original positions.
 fn with_foreign_conditions(mut new: Value, current: Option<&Value>) -> Value {
     let mut ours = take_list(&mut new, "conditions");
     let mut all = Vec::new();
@@ -98,8 +98,8 @@ fn with_foreign_conditions(mut new: Value, current: Option<&Value>) -> Value {
     new
 }
 
-/// The status with our entries of a shared list as `desired` has them; `None` when there is nothing of ours and nothing
-/// was.
+/// The status with our entries of a shared list replaced by those in `desired`; `None` if we have no entries, old or
+/// new.
 fn with_our_entries(
     shared: &SharedList,
     current: Option<&Value>,
@@ -128,7 +128,7 @@ fn with_our_entries(
         }
         let slot = ours.iter_mut().find(|ours| ours.as_ref().is_some_and(|ours| same(ours, old)));
         if let Some(mut entry) = slot.and_then(Option::take) {
-            // As the API server has it, with its defaults.
+            // Keep the API server's form of the reference, with its defaults.
             if let (Some(new), Some(old)) = (entry.get_mut(shared.reference), old.get(shared.reference)) {
                 *new = old.clone();
             }
@@ -143,7 +143,7 @@ fn with_our_entries(
     Some(Value::Object(status))
 }
 
-/// Leaves so many entries, those with bad news first, and says on the last one that there are more.
+/// Truncates to `most` entries, those with false conditions first, and marks the last as `Aggregated`.
 fn truncate(entries: &mut Vec<Option<Value>>, most: usize) {
     if entries.len() <= most {
         return;
@@ -170,12 +170,12 @@ fn truncate(entries: &mut Vec<Option<Value>>, most: usize) {
     }
 }
 
-/// What an entry is about.
+/// The identity of the object that an entry refers to.
 fn about<'a>(entry: &'a Value, reference: &str) -> Option<([&'a str; 5], Option<i64>)> {
     entry.get(reference).map(names)
 }
 
-/// What a reference names, with what the API server would fill in.
+/// The fields of a reference, with the API server's defaults applied.
 fn names(reference: &Value) -> ([&str; 5], Option<i64>) {
     let text = |name, default| reference.get(name).and_then(Value::as_str).unwrap_or(default);
     let names = [
@@ -192,7 +192,7 @@ fn list<'a>(value: Option<&'a Value>, name: &str) -> &'a [Value] {
     value.and_then(|value| value.get(name)).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-/// The elements of the list of this name, to be changed.
+/// Mutable references to the elements of the named list.
 fn elements<'a>(value: &'a mut Value, name: &str) -> impl Iterator<Item = &'a mut Value> {
     value.get_mut(name).and_then(Value::as_array_mut).into_iter().flatten()
 }

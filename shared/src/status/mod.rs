@@ -1,4 +1,4 @@
-//! Conditions as values: who may say what about an object, in a form the status writer can compare.
+//! Status conditions and their ownership, as values that the status writer can compare.
 
 pub mod live;
 pub mod merge;
@@ -7,12 +7,12 @@ use crate::api::kubernetes::condition::{Condition, ConditionStatus};
 
 /// The longest message a condition may have, in bytes (the CRDs' limit).
 const MESSAGE_LIMIT: usize = 32_768;
-/// What a message that is cut short ends with.
+/// The suffix of a truncated message.
 const CUT: &str = " (cut short)";
 
-/// A condition about generation `generation` of an object; without a time, which the writer of statuses adds.
+/// A condition for generation `generation` of an object, without a timestamp; the status writer adds that.
 ///
-/// An object that never met an API server has no generation (0), and its conditions observe none.
+/// An object that didn't come from an API server has generation 0, and its conditions have no `observedGeneration`.
 #[must_use]
 pub fn condition(
     kind: &str,
@@ -31,19 +31,19 @@ pub fn condition(
     }
 }
 
-/// A condition that holds.
+/// A condition with status `True`.
 #[must_use]
 pub fn holds(kind: &str, reason: &str, message: impl Into<String>, generation: i64) -> Condition {
     condition(kind, ConditionStatus::True, reason, message, generation)
 }
 
-/// A condition that doesn't hold.
+/// A condition with status `False`.
 #[must_use]
 pub fn fails(kind: &str, reason: &str, message: impl Into<String>, generation: i64) -> Condition {
     condition(kind, ConditionStatus::False, reason, message, generation)
 }
 
-/// Puts `new` in the place of the condition of its type, or behind all others.
+/// Replaces the condition of the same type with `new`, or appends it.
 pub fn set(conditions: &mut Vec<Condition>, new: Condition) {
     match conditions.iter_mut().find(|condition| condition.r#type == new.r#type) {
         Some(old) => *old = new,

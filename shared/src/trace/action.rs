@@ -1,4 +1,4 @@
-//! What a route does with a request: an answer of Envoy's own, or clusters that it goes to.
+//! Evaluates a route's action: a direct response, a redirect, or forwarding to clusters.
 
 use envoy_types::pb::envoy::config::core::v3::HeaderValueOption;
 use envoy_types::pb::envoy::config::route::v3::redirect_action::{
@@ -14,16 +14,16 @@ use envoy_types::pb::envoy::config::route::v3::{RedirectAction, Route, RouteActi
 use super::request::Request;
 use super::text::replaced;
 
-/// What becomes of a request that a route took.
+/// What happens to a request that matched a route.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Fate {
-    /// Envoy answers.
+    /// Envoy responds directly with this status.
     Answer(u32),
-    /// The client is sent somewhere else.
+    /// The client is redirected.
     Redirect(u32, String),
-    /// It goes on, changed or not.
+    /// The request is forwarded, possibly rewritten.
     Forward(Forward),
-    /// Nobody but Envoy can tell.
+    /// The outcome can't be computed outside Envoy.
     Unknown,
 }
 
@@ -32,9 +32,9 @@ pub(super) enum Fate {
 pub(super) struct Forward {
     /// The clusters it may go to.
     pub(super) clusters: Vec<Share>,
-    /// The status of the answer if the cluster it goes to isn't there.
+    /// The response status if the cluster doesn't exist.
     pub(super) not_found: u32,
-    /// The host the backend sees; `None` where it is the one that the endpoint has.
+    /// The host the backend sees; `None` if it is the endpoint's own hostname.
     pub(super) host: Option<String>,
     /// The path the backend sees.
     pub(super) path: String,
@@ -45,9 +45,9 @@ pub(super) struct Forward {
 pub(super) struct Share {
     pub(super) name: String,
     pub(super) weight: u32,
-    /// What is changed of the headers on the way there.
+    /// The header changes for this cluster.
     pub(super) changes: Vec<String>,
-    /// The host it sees instead.
+    /// The host rewrite for this cluster.
     host: Option<String>,
 }
 
@@ -114,12 +114,12 @@ fn forward(route: &Route, action: &RouteAction, request: &Request) -> Option<For
     Some(Forward { clusters, not_found, host, path: path.unwrap_or_else(|| request.path.clone()) })
 }
 
-/// What follows the path: the query.
+/// The query string that follows the path.
 fn behind_path(request: &Request) -> &str {
     request.path.get(request.bare_path().len()..).unwrap_or_default()
 }
 
-/// The path with `prefix` in the place of what the route matched of it.
+/// The path with the part that the route matched replaced by `prefix`.
 fn with_prefix(route: &Route, request: &Request, prefix: &str) -> Option<String> {
     let path = &request.path;
     let matched = match route.r#match.as_ref()?.path_specifier.as_ref()? {
@@ -141,7 +141,7 @@ fn status_of(action: &RedirectAction) -> u32 {
     }
 }
 
-/// Where a redirect leads. A port of the request stays unless the scheme makes another one usual.
+/// The redirect's location. The request's port is kept, unless the scheme changes and it is the old scheme's default.
 fn location(route: &Route, action: &RedirectAction, request: &Request) -> String {
     let old_scheme = if request.secure { "https" } else { "http" };
     let scheme = match &action.scheme_rewrite_specifier {
@@ -177,7 +177,7 @@ fn location(route: &Route, action: &RedirectAction, request: &Request) -> String
     format!("{scheme}://{host}{port}{slash}{path}")
 }
 
-/// What is changed of headers.
+/// Headers to add and remove.
 struct Headers<'a> {
     to_request: &'a [HeaderValueOption],
     from_request: &'a [String],
@@ -185,7 +185,7 @@ struct Headers<'a> {
     from_response: &'a [String],
 }
 
-/// What a route changes of the headers, in words.
+/// Descriptions of a route's header changes.
 pub(super) fn changes(route: &Route) -> Vec<String> {
     header_changes(&Headers {
         to_request: &route.request_headers_to_add,

@@ -1,4 +1,4 @@
-//! What stands behind a cluster: which object, which endpoints, and whether they are of any use.
+//! The backends of a cluster: their objects, their endpoints, and whether those can take requests.
 
 use std::collections::BTreeMap;
 
@@ -34,14 +34,15 @@ pub(super) fn backends(facts: &Facts<'_>, ir_key: &str, table: &Table, name: &st
     let sent = table.of(ResourceType::Endpoints).get(name);
     let sent = sent.and_then(|resource| ClusterLoadAssignment::decode(resource.body.as_ref()).ok());
     let Some(assignment) = cluster.load_assignment.or(sent) else {
-        // It finds its endpoints by itself, when the request comes.
+        // The cluster resolves its endpoints at request time.
         return vec![bare];
     };
     let localities = &assignment.endpoints;
     let endpoints = |locality: &LocalityLbEndpoints| {
         locality.lb_endpoints.iter().filter(|it| gets_requests(it)).filter_map(address).collect::<Vec<_>>()
     };
-    // By object, since zones may stand apart; one without endpoints leaves its share to the others.
+    // Group by object, since each zone may be its own locality. An object without endpoints leaves its share to the
+    // others.
     let mut found: Vec<(String, u32, Vec<String>)> = Vec::new();
     for locality in localities {
         let name = locality.metadata.as_ref().and_then(object).unwrap_or_else(|| name.to_owned());
@@ -62,7 +63,7 @@ pub(super) fn backends(facts: &Facts<'_>, ir_key: &str, table: &Table, name: &st
         0 => Some("no endpoint is ready".to_owned()),
         _ => refused(&admins, name, count),
     };
-    // Where requests are in vain, that says it all.
+    // If every request fails, notes on single endpoints add nothing.
     let seen = if trouble.is_none() { Seen::new(&admins, name, count) } else { Seen::default() };
     if found.is_empty() {
         return vec![Backend { trouble, ..bare }];
@@ -106,7 +107,7 @@ fn object(metadata: &Metadata) -> Option<String> {
     Some(format!("{object}{}", port.map(|port| format!(":{port}")).unwrap_or_default()))
 }
 
-/// What the proxies of a fleet say of themselves, as far as they were asked.
+/// The admin interface data of a fleet's proxies, for the ones that were queried.
 fn admins<'a>(facts: &Facts<'a>, ir_key: &str) -> Vec<&'a AdminFacts> {
     let Ok(Known::Is(proxies)) = facts.fleet(ir_key).map(|fleet| &fleet.proxies) else { return Vec::new() };
     let said = proxies.iter().filter_map(|proxy| match &proxy.admin {
@@ -116,7 +117,7 @@ fn admins<'a>(facts: &Facts<'a>, ir_key: &str) -> Vec<&'a AdminFacts> {
     said.collect()
 }
 
-/// That all endpoints refuse connections, where a proxy knows.
+/// A message if a proxy reports that all endpoints refuse connections.
 fn refused(admins: &[&AdminFacts], cluster: &str, endpoints: usize) -> Option<String> {
     admins.iter().find_map(|admin| {
         let failed = ailing(admin, cluster).filter_map(|it| match it.what {
@@ -130,12 +131,12 @@ fn refused(admins: &[&AdminFacts], cluster: &str, endpoints: usize) -> Option<St
     })
 }
 
-/// What proxies saw lately of a cluster some endpoints of which take requests.
+/// The proxies' recent observations of a cluster in which some endpoints take requests.
 #[derive(Default)]
 struct Seen<'a> {
-    /// The endpoints that something is wrong with, by address.
+    /// The failing endpoints, by address.
     ailing: BTreeMap<&'a str, &'a Ailing>,
-    /// That fewer count as healthy than should.
+    /// A message if not all endpoints are healthy.
     unhealthy: Option<String>,
 }
 
@@ -143,7 +144,7 @@ impl<'a> Seen<'a> {
     fn new(admins: &[&'a AdminFacts], cluster: &'a str, endpoints: usize) -> Self {
         let found = admins.iter().flat_map(|admin| ailing(admin, cluster)).map(|it| (it.address.as_str(), it));
         let healthy = admins.iter().filter_map(|admin| admin.endpoints.get(cluster)).map(|count| count.healthy).min();
-        // With few healthy ones Envoy sends to all, so requests needn't be in vain.
+        // With few healthy endpoints Envoy sends to all (panic mode), so requests may still succeed.
         let unhealthy = healthy.filter(|healthy| *healthy < endpoints).map(|healthy| {
             let why = "health checks and earlier errors decide that";
             format!("{healthy} of {endpoints} endpoints count as healthy: {why}")
@@ -151,7 +152,7 @@ impl<'a> Seen<'a> {
         Self { ailing: found.collect(), unhealthy }
     }
 
-    /// The sentences about a backend with these endpoints.
+    /// The notes for a backend with these endpoints.
     fn of(&self, endpoints: &[String]) -> Vec<String> {
         let ailing = endpoints.iter().filter_map(|address| self.ailing.get(address.as_str()));
         ailing.map(|it| in_words(it)).chain(self.unhealthy.clone()).collect()

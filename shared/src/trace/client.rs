@@ -1,5 +1,5 @@
-//! What Envoy makes of a request before it looks for a route: who counts as the client, and which headers it has then
-//! (`HttpConnectionManager.use_remote_address`, `original_ip_detection_extensions` and their neighbours).
+//! Envoy's processing of a request before routing: client IP detection and header changes
+//! (`HttpConnectionManager.use_remote_address`, `original_ip_detection_extensions` and related fields).
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -23,11 +23,11 @@ const EXTERNAL_ADDRESS: &str = "x-envoy-external-address";
 #[derive(Clone, Debug)]
 pub(super) struct Arrived {
     pub(super) request: Request,
-    /// Who policies take for the client, where a header decides that.
+    /// The client address that policies use, if a header can determine it.
     pub(super) client: Option<String>,
 }
 
-/// Envoy answers by itself: with this status, and why.
+/// Envoy rejects the request itself, with this status and reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Refused {
     pub(super) status: u32,
@@ -35,7 +35,7 @@ pub(super) struct Refused {
     pub(super) fix: &'static str,
 }
 
-/// Whether nobody but who knows where the connection comes from can tell the value of this header.
+/// Whether this header's value depends on the connection's source address.
 pub(super) fn tells_of_client(header: &str) -> bool {
     matches!(header, FORWARDED_FOR | EXTERNAL_ADDRESS)
 }
@@ -70,7 +70,7 @@ pub(super) fn arrived(manager: &HttpConnectionManager, request: &Request) -> Res
     Ok(Arrived { request, client })
 }
 
-/// What the listener does about names of headers with an underscore, before anything else.
+/// Applies the listener's action for header names with underscores, which comes before everything else.
 pub(super) fn without_underscores(manager: &HttpConnectionManager, request: &mut Request) -> Result<(), Refused> {
     let options = manager.common_http_protocol_options.as_ref();
     let odd = |(name, _): &(String, String)| name.contains('_');
@@ -90,10 +90,10 @@ pub(super) fn without_underscores(manager: &HttpConnectionManager, request: &mut
     Ok(())
 }
 
-/// Puts the address that the connection comes from behind those in `x-forwarded-for`.
+/// Appends the connection's source address to `x-forwarded-for`.
 fn append_client(request: &mut Request) {
     match request.from {
-        // A proxy puts its own address there for one on its own machine.
+        // For a loopback client, Envoy appends its own address.
         Some(IpAddr::V4(Ipv4Addr::LOCALHOST) | IpAddr::V6(Ipv6Addr::LOCALHOST)) | None => {
             request.hidden.push(FORWARDED_FOR.to_owned());
         }
@@ -104,7 +104,7 @@ fn append_client(request: &mut Request) {
     }
 }
 
-/// Who an extension takes for the client, in words, and whether it leaves `x-forwarded-for` as it is.
+/// A description of the client that an extension detects, and whether it leaves `x-forwarded-for` unchanged.
 struct Detected {
     found: String,
     keeps_header: bool,
@@ -176,7 +176,7 @@ fn holds(range: &CidrRange, address: IpAddr) -> bool {
     }
 }
 
-/// What the listener changes of the headers before it looks for a route.
+/// Applies the listener's early header mutations, which run before routing.
 fn mutated(manager: &HttpConnectionManager, request: &mut Request) {
     let configs = manager.early_header_mutation_extensions.iter().filter_map(|it| it.typed_config.as_ref());
     let mutations =
@@ -193,7 +193,7 @@ fn mutated(manager: &HttpConnectionManager, request: &mut Request) {
     }
 }
 
-/// The request with one more header, as `option` says.
+/// Adds a header to the request according to `option`.
 fn appended(request: &mut Request, option: &HeaderValueOption) {
     let Some(header) = &option.header else { return };
     let name = header.key.to_ascii_lowercase();
@@ -206,7 +206,7 @@ fn appended(request: &mut Request, option: &HeaderValueOption) {
             request.headers.retain(|(other, _)| *other != name);
         }
     }
-    // `%…%` stands for what only Envoy knows.
+    // `%…%` is a format operator, which only Envoy can evaluate.
     if header.value.replace("%%", "").contains('%') {
         request.hidden.push(name.clone());
     }

@@ -1,4 +1,4 @@
-//! A connection's way to the HTTP connection manager: which listener, and which of its filter chains.
+//! Selects the listener, filter chain and HTTP connection manager for a connection.
 
 use envoy_types::pb::envoy::config::core::v3::address::Address;
 use envoy_types::pb::envoy::config::core::v3::socket_address::{PortSpecifier, Protocol};
@@ -11,7 +11,7 @@ use prost::Message as _;
 use super::request::Request;
 use crate::xds::table::{ResourceType, Table};
 
-/// Where requests of a connection arrive.
+/// The listener and HTTP connection manager that handle a connection.
 #[derive(Debug)]
 pub(super) struct Door {
     /// The listener's name.
@@ -24,17 +24,17 @@ pub(super) struct Door {
 /// Why no request can be sent over a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Closed {
-    /// Nobody listens on the port.
+    /// No listener has the port.
     NobodyListens,
-    /// No filter chain is for the server name.
+    /// No filter chain matches the server name.
     NoChain,
     /// One side speaks TLS, and the other doesn't.
     OtherTls,
-    /// What is behind isn't HTTP: the bytes go on as they are.
+    /// The filter chain isn't HTTP: bytes are passed through.
     NotHttp,
 }
 
-/// The way of `request` to the socket on `port` (of the proxy, which may not be the one clients use).
+/// Finds where `request` arrives on `port`, the proxy's own port, which may differ from the one clients use.
 pub(super) fn door(table: &Table, port: u32, request: &Request) -> Result<Door, Closed> {
     let listeners = table.of(ResourceType::Listener);
     let listener = listeners

@@ -1,5 +1,5 @@
-//! Whether a request brings anything that a filter could take for a credential. Whether it is a good one, only the proxy
-//! knows; without any the answer is plain.
+//! Whether a request carries credentials where a filter looks for them. Only the proxy can validate them, but without
+//! any the result is certain.
 
 use std::collections::HashMap;
 
@@ -9,7 +9,7 @@ use envoy_types::pb::envoy::extensions::filters::http::jwt_authn::v3::{JwtProvid
 
 use super::request::Request;
 
-/// Whether the request names a user.
+/// Whether the request has Basic credentials.
 pub(super) fn names_user(request: &Request) -> bool {
     request.values("authorization").first().is_some_and(|value| value.starts_with("Basic "))
 }
@@ -21,7 +21,7 @@ pub(super) fn has_key(places: &[KeySource], request: &Request) -> bool {
     })
 }
 
-/// Whether the request passes what is required of its tokens; `None` where it has one, which only the proxy can judge.
+/// Whether the request meets a JWT requirement; `None` if it has a token, which only the proxy can validate.
 pub(super) fn passes_by_token(
     required: &JwtRequirement,
     providers: &HashMap<String, JwtProvider>,
@@ -59,7 +59,7 @@ pub(super) fn passes_by_token(
     }
 }
 
-/// Whether the request has something where tokens of `provider` are looked for.
+/// Whether the request has a value in a location that `provider` reads tokens from.
 fn may_have_token(provider: &JwtProvider, request: &Request) -> bool {
     let JwtProvider { from_headers, from_params, from_cookies, .. } = provider;
     if from_headers.is_empty() && from_params.is_empty() && from_cookies.is_empty() {

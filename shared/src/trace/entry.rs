@@ -17,18 +17,18 @@ pub(super) struct Entry {
     pub(super) gateway: ObjectKey,
     /// The Gateway's listener, by name.
     pub(super) listener: String,
-    /// What it takes instead, where the request's host is none of its own.
+    /// The listener's hostnames, if none of them matches the request's host.
     pub(super) takes_only: Vec<String>,
 }
 
-/// Several Gateways may be meant: these.
+/// The Gateways that match, when there is more than one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unclear(pub Vec<ObjectKey>);
 
-/// Where there is somebody to send a request to.
+/// The result of looking for a request's listener.
 pub(super) enum Found {
     At(Entry),
-    /// No Gateway (of those that were meant) listens on the port; those that there are, with their ports.
+    /// No selected Gateway listens on the port. Lists the selected Gateways with their ports.
     NobodyListens(Vec<String>),
 }
 
@@ -40,7 +40,7 @@ struct Candidate<'a> {
     hostnames: &'a [String],
 }
 
-/// Where `request` arrives, at `gateway` if it is named.
+/// Finds the listener for `request`, only on `gateway` if one is given.
 pub(super) fn entry(facts: &Facts<'_>, request: &Request, gateway: Option<&ObjectKey>) -> Result<Found, Unclear> {
     let translation = &facts.outcome.translation;
     let all: Vec<Candidate<'_>> =
@@ -53,7 +53,7 @@ pub(super) fn entry(facts: &Facts<'_>, request: &Request, gateway: Option<&Objec
         listening.dedup();
         return Ok(Found::NobodyListens(listening));
     }
-    // The closest is meant: by TLS, by the fleet's address, by the host name.
+    // The best match wins: by TLS, then the fleet's address, then the hostname.
     let rank = |it: &&Candidate<'_>| {
         let closest = it.hostnames.iter().filter_map(|hostname| closeness(hostname, request.host())).max();
         (it.secure == request.secure, has_address(facts, &it.entry.ir_key, &request.address), closest)
@@ -71,7 +71,7 @@ pub(super) fn entry(facts: &Facts<'_>, request: &Request, gateway: Option<&Objec
     Err(Unclear(others))
 }
 
-/// The listeners for TCP of one fleet.
+/// The TCP-based listeners of one fleet.
 fn candidates<'a>(ir_key: &Arc<str>, ir: &'a Xds, host: &str) -> Vec<Candidate<'a>> {
     let http = ir.http.iter().map(|it| (&it.core, it.tls.is_some(), it.hostnames.as_slice()));
     let tcp = ir.tcp.iter().map(|it| {
@@ -92,7 +92,7 @@ fn candidates<'a>(ir_key: &Arc<str>, ir: &'a Xds, host: &str) -> Vec<Candidate<'
     http.chain(tcp).filter_map(candidate).collect()
 }
 
-/// How closely a listener's hostname fits: by its length, `*` least; `None` where it doesn't.
+/// How specific a listener's hostname match is: its length, with `*` lowest; `None` if it doesn't match.
 fn closeness(hostname: &str, host: &str) -> Option<usize> {
     let (hostname, host) = (hostname.to_ascii_lowercase(), host.to_ascii_lowercase());
     match hostname.strip_prefix('*') {

@@ -1,5 +1,5 @@
-//! What each HTTP filter does with a request, in the order in which it meets them. What only a filter's own count, script or
-//! service knows is said to be unknown.
+//! Predicts what each HTTP filter does with a request, in filter chain order. Results that depend on a counter, script
+//! or external service are reported as unknown.
 
 use envoy_types::pb::envoy::config::common::mutation_rules::v3::header_mutation::Action as Mutation;
 use envoy_types::pb::envoy::config::core::v3::HeaderValueOption;
@@ -30,19 +30,19 @@ use super::report::Treatment;
 use super::request::Request;
 use super::text::fits;
 
-/// What the filters make of a request.
+/// The result of running the filter chain.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Passage {
-    /// What each does that does anything.
+    /// The effects of the filters that have any.
     pub(super) told: Vec<Treatment>,
-    /// The status of the answer that a filter gives instead of letting the request through, and why.
+    /// The status and reason of a filter's local reply, if one stops the request.
     pub(super) answer: Option<(u32, String)>,
 }
 
-/// What one filter does.
+/// One effect of a filter.
 struct Deed {
     does: String,
-    /// Whether only the filter knows what comes of it.
+    /// Whether the outcome can't be predicted.
     unsure: bool,
     answer: Option<u32>,
 }
@@ -61,41 +61,41 @@ impl Deed {
     }
 }
 
-/// A filter that a request meets.
+/// A filter, with the request and route it applies to.
 struct Met<'a> {
     filter: &'a HttpFilter,
-    /// What the route says to it.
+    /// The route's per-filter config.
     of_route: Option<&'a Any>,
     route: Option<&'a Route>,
     request: &'a Request,
 }
 
 impl Met<'_> {
-    /// The filter's own options.
+    /// The filter's own config.
     fn own<M: Message + Default>(&self) -> Option<M> {
         let Some(ConfigType::TypedConfig(config)) = &self.filter.config_type else { return None };
         M::decode(&*config.value).ok()
     }
 
-    /// What the route says to it.
+    /// The route's per-filter config.
     fn routes<M: Message + Default>(&self) -> Option<M> {
         M::decode(&*self.of_route?.value).ok()
     }
 }
 
-/// One kind of filter: what its name begins with, and what it does.
+/// How a kind of filter is evaluated.
 enum Kind {
-    /// That is read from its options, whichever route takes the request.
+    /// Evaluated from its config for every route.
     Always(fn(&Met<'_>) -> Vec<Deed>),
-    /// That is read from its options, where the route asks for it.
+    /// Evaluated from its config, if the route has per-filter config for it.
     Asked(fn(&Met<'_>) -> Vec<Deed>),
-    /// This, where the route asks for it; what comes of that only the filter knows.
+    /// Reported with this text and an unknown outcome, if the route has per-filter config for it.
     Unknown(&'static str),
-    /// Nothing that anybody would look for here.
+    /// Not reported.
     Silent,
 }
 
-/// Every kind that we configure.
+/// Every filter that we configure, by the start of its name.
 const KINDS: &[(&str, Kind)] = &[
     ("custom_response", Kind::Unknown("replaces the answer where its status is one of those in `responseOverride`")),
     ("health_check", Kind::Always(health_check)),
@@ -127,7 +127,7 @@ const KINDS: &[(&str, Kind)] = &[
     ("router", Kind::Always(router)),
 ];
 
-/// What the filters of `manager` do with a request that `route` takes, up to the one that answers it.
+/// Runs the filters of `manager` on a request that matched `route`, stopping at the first local reply.
 pub(super) fn passage(manager: &HttpConnectionManager, route: Option<&Route>, request: &Request) -> Passage {
     let mut passage = Passage::default();
     for filter in &manager.http_filters {
@@ -159,7 +159,7 @@ fn deeds(met: &Met<'_>) -> Vec<Deed> {
         Some(Kind::Asked(read)) if met.of_route.is_some() => read(met),
         Some(Kind::Unknown(does)) if met.of_route.is_some() => vec![Deed::unsure(*does)],
         Some(Kind::Asked(_) | Kind::Unknown(_) | Kind::Silent) => Vec::new(),
-        // Somebody's own, put there by a patch.
+        // A custom filter, added by a patch.
         None => vec![Deed::unsure("is a filter that this agent doesn't know")],
     }
 }
@@ -302,7 +302,7 @@ fn bandwidth(met: &Met<'_>) -> Vec<Deed> {
     vec![Deed::sure(format!("lets {} KiB of the {what} through in a second", limit.value))]
 }
 
-/// How the router goes about a request that a backend answers.
+/// The router's mirroring, timeout and retries for a forwarded request.
 fn router(met: &Met<'_>) -> Vec<Deed> {
     let Some(Action::Route(RouteAction { timeout, retry_policy, request_mirror_policies, .. })) =
         met.route.and_then(|route| route.action.as_ref())

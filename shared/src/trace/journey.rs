@@ -1,4 +1,4 @@
-//! How a change travelled: when each layer had it, from its author to the last proxy.
+//! The propagation of a change: when it reached each stage, from its author to the last proxy.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::explain::report::{API_VERSION, Subject};
 use crate::explain::words::proxies;
 use crate::xds::table::ResourceType;
 
-/// How the last changes of one object travelled. Times are milliseconds since 1970.
+/// How the latest changes to one object propagated. Times are milliseconds since 1970.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -23,31 +23,31 @@ pub struct Journey {
     pub kind: String,
     /// The object as it is now.
     pub object: Subject,
-    /// Since when the agent notes changes: it remembers none from before.
+    /// When the agent began recording changes; earlier ones are unknown.
     pub since: u64,
-    /// The changes, the youngest first.
+    /// The changes, newest first.
     pub changes: Vec<Travelled>,
 }
 
-/// One change on its way.
+/// The propagation of one change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Travelled {
-    /// The generation it made; absent for an object from a file.
+    /// The object's generation after the change; absent for an object from a file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub generation: Option<i64>,
     /// Whether it was the object's removal.
     #[serde(default)]
     pub removal: bool,
-    /// Where it came by, in order.
+    /// Its steps, in order.
     pub steps: Vec<Step>,
-    /// The proxies it was for, each with when it was there.
+    /// The proxies it affects, and when it reached each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub proxies: Vec<Reached>,
     /// Whether it arrived everywhere.
     pub arrived: bool,
-    /// Whether a proxy refuses it, and keeps what it had.
+    /// Whether a proxy rejects it and keeps its previous configuration.
     #[serde(default)]
     pub rejected: bool,
 }
@@ -62,11 +62,11 @@ pub struct Step {
     /// Whether it is done.
     #[serde(default)]
     pub done: bool,
-    /// When it was done, where that is known.
+    /// When it was done, if known.
     pub at: Option<u64>,
-    /// How long after the step before.
+    /// Milliseconds since the previous step.
     pub took: Option<u64>,
-    /// What there is to say about it.
+    /// Details about it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub note: String,
     /// Whether it took longer than any other.
@@ -74,42 +74,42 @@ pub struct Step {
     pub slowest: bool,
 }
 
-/// When a change came to one proxy.
+/// When a change reached one proxy.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Reached {
     /// The proxy.
     pub name: String,
-    /// When the last of it was sent; absent where it wasn't yet.
+    /// When its last response was sent; absent if not yet sent.
     pub sent: Option<u64>,
     /// When the proxy had acknowledged all of it.
     pub acknowledged: Option<u64>,
 }
 
-/// One change as the agent noted it.
+/// One change as the agent recorded it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Noted {
-    /// The generation it made.
+    /// The object's generation after the change.
     pub generation: Option<i64>,
-    /// Whether the object went.
+    /// Whether the object was deleted.
     pub removal: bool,
-    /// When its author made it, as far as that is known.
+    /// When its author made it, if known.
     pub written: Option<u64>,
-    /// When the agent had it.
+    /// When the agent received it.
     pub seen: u64,
     /// When it was translated.
     pub translated: u64,
-    /// What came of it, by IR key. A fleet for which nothing did is missing.
+    /// The resulting snapshots, by IR key. Unaffected fleets are left out.
     pub publications: BTreeMap<Arc<str>, Publication>,
 }
 
 impl Journey {
-    /// How `changes` of `object`, the youngest first, travelled; `live` knows when proxies had them, and what they say now of
-    /// the clusters that `concern` names.
+    /// How `changes` of `object`, newest first, propagated. `live` has the times they reached the proxies, and the
+    /// proxies' current state for the clusters in `concern`.
     #[must_use]
     pub fn new(object: Subject, since: u64, changes: &[Noted], live: &LiveEvidence, concern: &Concern) -> Self {
-        // What proxies say now is about the last change.
+        // The proxies' current state only applies to the latest change.
         let now = |index: usize| (index == 0).then_some(concern);
         let is_served = !concern.is_empty();
         let changes = changes.iter().enumerate();
@@ -118,7 +118,7 @@ impl Journey {
     }
 }
 
-/// How `change` travelled; `is_served`: some fleet has to do with its object.
+/// How `change` propagated; `is_served` is whether any fleet uses its object.
 fn travelled(change: &Noted, live: &LiveEvidence, now: Option<&Concern>, is_served: bool) -> Travelled {
     let Noted { generation, removal, written, seen, translated, publications } = change;
     let step = |name: &str, at: Option<u64>, note: String| Step {
@@ -129,7 +129,7 @@ fn travelled(change: &Noted, live: &LiveEvidence, now: Option<&Concern>, is_serv
         note,
         slowest: false,
     };
-    // Whole seconds are all that objects say, so an author may seem to be later than the agent.
+    // Object timestamps have only whole seconds, so the write may appear later than the agent saw it.
     let written = written.map(|at| step("written", Some(at.min(*seen)), String::new()));
     let mut steps: Vec<Step> = written.into_iter().collect();
     steps.push(step("seen", Some(*seen), "by the agent".to_owned()));
@@ -176,7 +176,7 @@ fn travelled(change: &Noted, live: &LiveEvidence, now: Option<&Concern>, is_serv
     Travelled { generation: *generation, removal: *removal, steps, proxies: reached, arrived, rejected }
 }
 
-/// What became of `publication` at each connected proxy of its fleet: when the last of the types it touched was there.
+/// When `publication` reached each connected proxy of its fleet: the time of the last resource type it changed.
 fn deliveries(ir_key: &str, publication: &Publication, live: &LiveEvidence) -> Vec<Reached> {
     let Some(FleetEvidence { snapshot, proxies: Known::Is(proxies), infra: _ }) = live.fleets.get(ir_key) else {
         return Vec::new();
@@ -185,14 +185,14 @@ fn deliveries(ir_key: &str, publication: &Publication, live: &LiveEvidence) -> V
         Known::Is(snapshot) => snapshot.table.of(kind).version_info(),
         Known::Unknown(_) => String::new(),
     };
-    // One that connected later began with it: when that was says nothing about the change.
+    // A proxy that connected later got it with its initial configuration, so its times don't describe the change.
     let was_there = |proxy: &&ProxyFacts| proxy.connected && proxy.connected_at <= publication.at;
     let of_proxy = |proxy: &ProxyFacts| {
-        // A proxy that never asked for a type misses nothing of it.
+        // Types that a proxy never subscribed to are ignored.
         let touched = proxy.deliveries.iter().filter_map(|row| Some((row, publication.types.get(&row.kind)?)));
         let passages = touched.map(|(row, wanted)| brought(&row.passages, publication.at, wanted, &now(row.kind)));
         let passages: Option<Vec<&Passage>> = passages.collect();
-        // What the proxy had before it was published here came with it.
+        // A delivery from before this agent published the change counts as happening at publication.
         let latest = |times: Vec<u64>| Some(times.into_iter().max()?.max(publication.at));
         let sent = passages.as_ref().and_then(|passages| latest(passages.iter().map(|it| it.sent).collect()));
         let acknowledged: Option<Vec<u64>> = passages.and_then(|passages| passages.iter().map(|it| it.acked).collect());
@@ -201,10 +201,10 @@ fn deliveries(ir_key: &str, publication: &Publication, live: &LiveEvidence) -> V
     proxies.iter().filter(was_there).map(of_proxy).collect()
 }
 
-/// The response of one type that brought the version `wanted`, which was published at `since`.
+/// The response of one type that delivered the version `wanted`, which was published at `since`.
 ///
-/// Each agent hears of changes by itself. That of the proxy may have been faster than the one that answers, or may have taken
-/// several changes at once: what the proxy had last before counts if it is that version, or the one that is served `now`.
+/// Each agent watches for changes independently. The proxy's agent may have been faster than this one, or may have
+/// batched several changes, so the last response before `since` counts if it has that version or the one served `now`.
 fn brought<'p>(passages: &'p [Passage], since: u64, wanted: &str, now: &str) -> Option<&'p Passage> {
     let (before, after) = passages.split_at(passages.partition_point(|passage| passage.sent < since));
     let had = before.last().filter(|passage| passage.version == wanted || passage.version == now);
@@ -216,7 +216,7 @@ fn is_connected(ir_key: &str, live: &LiveEvidence) -> bool {
     matches!(proxies, Some(Known::Is(proxies)) if proxies.iter().any(|proxy| proxy.connected))
 }
 
-/// A proxy that keeps rejecting a type that `publication` changed, with its words.
+/// The error of a proxy that still NACKs a type that `publication` changed.
 fn refusal(ir_key: &str, publication: &Publication, live: &LiveEvidence) -> Option<String> {
     let Known::Is(proxies) = &live.fleets.get(ir_key)?.proxies else { return None };
     proxies.iter().find_map(|proxy| {
@@ -226,7 +226,7 @@ fn refusal(ir_key: &str, publication: &Publication, live: &LiveEvidence) -> Opti
     })
 }
 
-/// When the last proxy had come so far, and how many have. Where not all have there is no such time.
+/// When the last proxy reached this step, and a note on how many have. There is no time until all have.
 fn last(reached: &[Reached], when: impl Fn(&Reached) -> Option<u64>) -> (Option<u64>, String) {
     let done: Vec<(&str, u64)> = reached.iter().filter_map(|proxy| Some((proxy.name.as_str(), when(proxy)?))).collect();
     let all = proxies(reached.len());

@@ -1,4 +1,4 @@
-//! Which virtual host a request belongs to, and what keeps a route from taking it.
+//! Virtual host selection and route matching.
 
 use std::fmt;
 
@@ -15,7 +15,7 @@ use super::client::tells_of_client;
 use super::request::{Request, without_port};
 use super::text::{fits, fits_expression};
 
-/// Why a route doesn't take a request: the first thing that differs.
+/// Why a route doesn't match a request: the first condition that fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Miss {
     /// The path.
@@ -28,14 +28,14 @@ pub(super) enum Miss {
     Query(String),
     /// This cookie.
     Cookie(String),
-    /// It looks at the client's address, which wasn't said.
+    /// The match depends on the client's address, which wasn't given.
     Client,
-    /// Nobody but Envoy can tell whether it does.
+    /// The match can't be evaluated outside Envoy.
     Unknown,
 }
 
 impl Miss {
-    /// Whether the route may take the request after all.
+    /// Whether the route may still match.
     pub(super) const fn is_unsure(&self) -> bool {
         matches!(self, Self::Client | Self::Unknown)
     }
@@ -55,7 +55,7 @@ impl fmt::Display for Miss {
     }
 }
 
-/// The virtual host for `authority`, and the domain of it that fits: the name itself, else the longest wildcard, else `*`.
+/// The virtual host for `authority` and its matching domain: an exact match, else the longest wildcard, else `*`.
 pub(super) fn virtual_host<'c>(
     configuration: &'c RouteConfiguration,
     authority: &str,
@@ -78,7 +78,7 @@ pub(super) fn virtual_host<'c>(
     ranked.max_by_key(|(rank, _)| *rank).map(|(_, found)| found)
 }
 
-/// What keeps a route from taking `request`; `None` if it takes it.
+/// Why a route doesn't match `request`; `None` if it matches.
 pub(super) fn miss(route: &RouteMatch, request: &Request) -> Option<Miss> {
     let path = match path_fits(route.path_specifier.as_ref(), request) {
         Some(true) => None,
@@ -94,7 +94,7 @@ pub(super) fn miss(route: &RouteMatch, request: &Request) -> Option<Miss> {
     let parameters = route.query_parameters.iter().filter_map(|parameter| query_miss(parameter, request));
     let cookies = route.cookies.iter().filter_map(|cookie| cookie_miss(cookie, request));
     let misses = path.into_iter().chain(headers).chain(parameters).chain(cookies);
-    // One thing that differs for certain is enough.
+    // One certain mismatch is enough.
     let mut unsure = is_more.then_some(Miss::Unknown);
     for miss in misses {
         if !miss.is_unsure() {
@@ -119,7 +119,7 @@ fn path_fits(specifier: Option<&PathSpecifier>, request: &Request) -> Option<boo
     })
 }
 
-/// What of a header keeps a route, or a filter, from taking `request`.
+/// Why a header matcher of a route or filter doesn't match `request`; `None` if it matches.
 pub(super) fn header_miss(matcher: &HeaderMatcher, request: &Request) -> Option<Miss> {
     let missed = || if matcher.name == ":method" { Miss::Method } else { Miss::Header(matcher.name.clone()) };
     let name = matcher.name.to_ascii_lowercase();
@@ -132,7 +132,7 @@ pub(super) fn header_miss(matcher: &HeaderMatcher, request: &Request) -> Option<
     let values = request.values(&name);
     let fits = match matcher.header_match_specifier.as_ref() {
         Some(HeaderMatchSpecifier::StringMatch(_)) if values.is_empty() => return Some(missed()),
-        // What a header that must not match does with several values isn't written down.
+        // An inverted match on several values is undocumented.
         Some(HeaderMatchSpecifier::StringMatch(_)) if values.len() > 1 && matcher.invert_match => None,
         Some(HeaderMatchSpecifier::StringMatch(wanted)) => {
             let each: Vec<Option<bool>> = values.iter().map(|value| fits(wanted, value)).collect();

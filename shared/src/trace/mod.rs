@@ -1,7 +1,7 @@
-//! Where one request goes: its way through what a fleet is served, from the listener to an endpoint. Nothing is sent.
+//! Traces one request through a fleet's xDS configuration, from the listener to an endpoint. Nothing is sent.
 //!
-//! What happens is read from the very resources that Envoy has, in the way Envoy reads them; a test holds every step
-//! against the real one.
+//! The trace evaluates the same resources that Envoy has, in the way Envoy does; a test compares every step with a real
+//! Envoy.
 
 mod action;
 pub(crate) mod backend;
@@ -48,16 +48,16 @@ use path::Path;
 use report::{Answer, Considered, Sent, Trace};
 use request::Request;
 
-/// How many routes that don't take a request are told of: a host can have thousands.
+/// The limit on non-matching routes that are listed: a host can have thousands.
 const CONSIDERED: usize = 100;
 
-/// How many hosts are named where none is for a request.
+/// How many hosts are listed when none matches a request.
 const SHOWN_HOSTS: usize = 5;
 
-/// Where `request` goes, if it is sent to `gateway` or else to the one that its host, port and address lead to.
+/// Traces `request` at `gateway`, or else at the Gateway that its host, port and address select.
 ///
 /// # Errors
-/// When more than one Gateway may be meant.
+/// When more than one Gateway matches.
 pub fn trace(facts: &Facts<'_>, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Unclear> {
     let trace = Trace::new(request);
     let entry = match entry::entry(facts, request, gateway)? {
@@ -93,7 +93,7 @@ pub fn trace(facts: &Facts<'_>, request: &Request, gateway: Option<&ObjectKey>) 
     })
 }
 
-/// The trace from the socket that `entry` leads to.
+/// Traces the request from the listener of `entry` onwards.
 fn followed(facts: &Facts<'_>, request: &Request, entry: &Entry, trace: Trace) -> Trace {
     let table = match facts.table(&entry.ir_key) {
         Ok(table) => table,
@@ -153,7 +153,7 @@ fn followed(facts: &Facts<'_>, request: &Request, entry: &Entry, trace: Trace) -
     trace
 }
 
-/// The trace without an answer where no proxy is there to give one. What it says names nobody's Gateway.
+/// Replaces the answer with "no connection" if no proxy is ready. The message doesn't name any Gateway.
 fn reached(infra: &InfraFacts, mut trace: Trace) -> Trace {
     let InfraFacts { wanted: _, ready, behind_service, addresses: _, trouble, remedy } = infra;
     if *ready > 0 || !(*behind_service || trouble.is_some()) {
@@ -166,7 +166,7 @@ fn reached(infra: &InfraFacts, mut trace: Trace) -> Trace {
     trace
 }
 
-/// What a fleet is served, and what is known of it.
+/// A fleet's xDS resources and the facts about it.
 struct Fleet<'a> {
     facts: &'a Facts<'a>,
     ir_key: &'a str,
@@ -230,7 +230,7 @@ fn routed(
     }
 }
 
-/// The route that takes `request`; `trace` is told of the others.
+/// Finds the route that matches `request`, and records the routes considered in `trace`.
 fn chosen<'c>(
     facts: &Facts<'_>,
     (host, domain): (&'c VirtualHost, &str),
@@ -268,7 +268,7 @@ fn chosen<'c>(
     winner
 }
 
-/// The trace of a request that no route takes.
+/// The trace of a request that matches no route.
 fn lost(facts: &Facts<'_>, configuration: &RouteConfiguration, request: &Request, mut trace: Trace) -> Trace {
     if let Some(domain) = trace.host.clone() {
         trace = trace.answered(404, "no route takes it");
@@ -294,7 +294,7 @@ fn lost(facts: &Facts<'_>, configuration: &RouteConfiguration, request: &Request
     trace
 }
 
-/// The trace of a request that goes on to a backend.
+/// The trace of a request that is forwarded to a backend.
 fn forwarded(fleet: &Fleet<'_>, forward: &Forward, request: &Request, mut trace: Trace) -> Trace {
     let Fleet { facts, ir_key, table } = fleet;
     let Forward { clusters, not_found, host, path } = forward;
@@ -335,7 +335,7 @@ fn forwarded(fleet: &Fleet<'_>, forward: &Forward, request: &Request, mut trace:
     because(facts, trace)
 }
 
-/// The trace with what `explain` says about the Route that took the request.
+/// Adds the cause and fix that `explain` finds for the Route that matched.
 fn because(facts: &Facts<'_>, mut trace: Trace) -> Trace {
     let winner = trace.winner().and_then(|route| route.object.clone());
     let question = winner.and_then(|route| {
@@ -382,7 +382,7 @@ fn closed_door(trace: Trace, closed: Closed) -> Trace {
     }
 }
 
-/// The route configuration `name`, with the hosts that may be for `authority` and the first few others.
+/// The route configuration `name`, with only the virtual hosts that may match `authority` and the first few others.
 fn routes(table: &Table, name: &str, authority: &str) -> Option<RouteConfiguration> {
     let may_fit = |domain: &str| {
         domain.contains('*') || authority.get(..domain.len()).is_some_and(|host| host.eq_ignore_ascii_case(domain))

@@ -1,20 +1,20 @@
-//! What Envoy makes of a path before it looks for a route (`HttpConnectionManager.normalize_path` and its neighbours).
+//! Envoy's path normalization before routing (`HttpConnectionManager.normalize_path` and related fields).
 
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_connection_manager::PathWithEscapedSlashesAction as Action;
 
-/// What becomes of a request because of its path.
+/// The result of normalizing a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Path {
-    /// It goes on with this path.
+    /// The request continues with this path.
     Is(String),
-    /// The client is sent to this path.
+    /// The client is redirected to this path.
     Redirect(String),
-    /// It is answered with 400.
+    /// The request is rejected with 400.
     Refused,
 }
 
-/// What `manager` makes of `path`, which has its query.
+/// Normalizes `path`, which includes the query, as `manager` does.
 pub(super) fn normal(manager: &HttpConnectionManager, path: &str) -> Path {
     let (bare, query) = path.split_at(path.find('?').unwrap_or(path.len()));
     let action = manager.path_with_escaped_slashes_action();
@@ -46,8 +46,8 @@ pub(super) fn normal(manager: &HttpConnectionManager, path: &str) -> Path {
     if redirects { Path::Redirect(new) } else { Path::Is(new) }
 }
 
-/// A path in the form of RFC 3986: without `.` and `..`, and with escapes only where they are needed. `None` where it can't
-/// be one.
+/// The canonical path of RFC 3986: without `.` and `..`, and with only the necessary escapes. `None` if the path is
+/// invalid.
 fn canonical(path: &str) -> Option<String> {
     let path = path.replace('\\', "/");
     let mut segments: Vec<String> = Vec::new();
@@ -69,7 +69,7 @@ fn canonical(path: &str) -> Option<String> {
     Some(format!("/{}", segments.join("/")))
 }
 
-/// One part of a path, with exactly those characters escaped that have to be.
+/// One path segment, with only the necessary escapes.
 fn escaped(part: &str) -> Option<String> {
     let mut new = String::with_capacity(part.len());
     let mut rest = part.bytes().enumerate();

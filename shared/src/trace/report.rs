@@ -1,4 +1,4 @@
-//! The answer to "where does this request go", as data: what `-o json` prints, and what the table is drawn from.
+//! The result of a trace as data: `-o json` prints it, and the table is rendered from it.
 
 use super::client::Refused;
 use super::request::Request;
@@ -14,53 +14,53 @@ pub struct Trace {
     pub api_version: String,
     /// `Trace`.
     pub kind: String,
-    /// What was asked about.
+    /// The request that was traced.
     pub request: Request,
-    /// The key of the fleet it arrives at; empty where nobody listens.
+    /// The key of the fleet it arrives at; empty if no Gateway listens on its port.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub fleet: String,
-    /// Where clients reach that fleet, as far as it is known.
+    /// The known addresses of that fleet.
     pub addresses: Vec<String>,
     /// The Gateway it arrives at.
     pub gateway: Option<Subject>,
     /// The Gateway's listener, by name.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub listener: String,
-    /// The domain of the virtual host that has it.
+    /// The domain of the virtual host that matches.
     pub host: Option<String>,
     /// How many routes that host has.
     #[serde(default)]
     pub routes: usize,
-    /// The routes Envoy looks at, in order: the one that takes the request, those before it, and those behind it that would.
+    /// The routes in Envoy's order: the one that takes the request, the ones before it, and later ones that also match.
     pub considered: Vec<Considered>,
-    /// Who counts as the client where policies ask, if a header decides that.
+    /// The client address that policies use, if a header can determine it.
     pub client: Option<String>,
-    /// What the HTTP filters do with it, in the order in which it meets them.
+    /// What the HTTP filters do with it, in filter chain order.
     pub filters: Vec<Treatment>,
-    /// What is changed on the way, a line each.
+    /// The changes to headers, path and host, one line each.
     pub changes: Vec<String>,
-    /// Where it may go.
+    /// The backends it may go to.
     pub backends: Vec<Backend>,
-    /// What a backend sees of it; absent where none does.
+    /// The request as a backend sees it; absent if it reaches none.
     pub sent: Option<Sent>,
-    /// The answer to expect.
+    /// The expected response.
     pub answer: Answer,
-    /// Why it isn't a good one.
+    /// Why the request fails.
     pub cause: Option<String>,
-    /// What mends that, the likeliest first.
+    /// Suggested fixes, the likeliest first.
     pub fix: Vec<Fix>,
-    /// What came of it when it was really sent, one a proxy.
+    /// The results of really sending it, one per proxy.
     pub live: Vec<Observed>,
-    /// Why it wasn't sent, though that was asked for.
+    /// Why it wasn't sent, although a live trace was requested.
     pub unsent: Option<String>,
 }
 
-/// One route that a request is held against.
+/// One route that a request is matched against.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Considered {
-    /// The object it was made of; absent where who asks may not know it.
+    /// The object it was generated from; absent if the caller may not read it.
     pub object: Option<Subject>,
     /// The rule of that object, from 0.
     pub rule: Option<usize>,
@@ -68,12 +68,12 @@ pub struct Considered {
     pub matches: String,
     /// Whether it takes the request.
     pub taken: bool,
-    /// Whether it would take the request if no other did.
+    /// Whether it matches the request, regardless of precedence.
     pub fits: bool,
-    /// Whether that can't be told.
+    /// Whether it is unknown if it matches.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unsure: bool,
-    /// Why it doesn't.
+    /// Why it doesn't take the request.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
 }
@@ -85,9 +85,9 @@ pub struct Considered {
 pub struct Treatment {
     /// Its name in Envoy.
     pub filter: String,
-    /// What it does, in words.
+    /// A description of what it does.
     pub does: String,
-    /// Whether nobody but the filter can tell what comes of it: it counts, or asks somebody else.
+    /// Whether the outcome can't be predicted, because it depends on a counter or an external service.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unsure: bool,
 }
@@ -103,11 +103,11 @@ pub struct Backend {
     pub cluster: String,
     /// Its share of the requests, in percent.
     pub percent: u32,
-    /// Its endpoints' addresses, as far as they get requests.
+    /// The addresses of its endpoints that receive requests.
     pub endpoints: Vec<String>,
-    /// Why requests to it are in vain.
+    /// Why requests to it fail.
     pub trouble: Option<String>,
-    /// What proxies saw lately of single endpoints, where that isn't good: a sentence each.
+    /// Recent problems that proxies observed with single endpoints, one sentence each.
     pub notes: Vec<String>,
 }
 
@@ -116,88 +116,88 @@ pub struct Backend {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Sent {
-    /// Its host; absent where it is that of the endpoint.
+    /// Its host; absent if it is the endpoint's own hostname.
     pub host: Option<String>,
     /// Its path with the query.
     pub path: String,
 }
 
-/// What a client gets.
+/// The response a client gets.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Answer {
-    /// The status, where Envoy gives the answer itself.
+    /// The status, if Envoy responds itself.
     pub status: Option<u32>,
-    /// The same in words.
+    /// A description of the response.
     pub text: String,
-    /// Where a redirect leads.
+    /// The location of a redirect.
     pub location: Option<String>,
 }
 
-/// An answer, as far as anybody needs to know: nobody is told what is in it.
+/// A summary of a real response. Its content is never reported.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Response {
     /// The status.
     pub status: u32,
-    /// How long it took to begin.
+    /// The time until the response began.
     pub milliseconds: u64,
-    /// Where it leads, for a redirect.
+    /// The location of a redirect.
     pub location: Option<String>,
-    /// The certificate that was shown, which nobody checked.
+    /// The certificate that was presented; it wasn't verified.
     pub certificate: Option<String>,
-    /// Whether it went on when nobody listened any more.
+    /// Whether the response was still in progress when the client stopped reading.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unfinished: bool,
 }
 
-/// What came of a request at one proxy, next to what was foretold.
+/// The result of a real request at one proxy, compared with the prediction.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Observed {
     /// The proxy.
     pub proxy: String,
-    /// Its answer.
+    /// Its response.
     pub response: Option<Response>,
-    /// Why there is no answer.
+    /// Why there is no response.
     pub failure: Option<String>,
-    /// What the proxy's access log says of it.
+    /// The proxy's access log entry for it.
     pub log: Option<Logged>,
-    /// Why that isn't known.
+    /// Why there is no log entry.
     pub unlogged: Option<String>,
-    /// Where this isn't what was foretold.
+    /// The differences from the prediction.
     pub differences: Vec<String>,
 }
 
 impl Observed {
-    /// Whether an answer came that is no error of the server's, as it was foretold.
+    /// Whether the response is as predicted and isn't a server error.
     #[must_use]
     pub fn is_well(&self) -> bool {
         self.differences.is_empty() && self.response.as_ref().is_some_and(|response| response.status < 500)
     }
 }
 
-/// A line of an access log, as far as its format has this.
+/// An access log entry; fields that the log format lacks are absent.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Logged {
-    /// The Route that took it.
+    /// The Route that matched.
     pub object: Option<Subject>,
     /// The rule of that Route, from 0.
     pub rule: Option<usize>,
     /// Envoy's cluster that it went to.
     pub cluster: Option<String>,
-    /// The endpoint that had it.
+    /// The endpoint that received it.
     pub endpoint: Option<String>,
     /// How long it took in all.
     pub milliseconds: Option<u64>,
     /// How long the backend took.
     pub backend_milliseconds: Option<u64>,
-    /// Envoy's own words for what became of it: `via_upstream`.
+    /// Envoy's response code details, such as `via_upstream`.
     pub details: Option<String>,
     /// The response flags, each explained.
     pub flags: Vec<Flag>,
@@ -210,14 +210,14 @@ pub struct Logged {
 pub struct Flag {
     /// As Envoy writes it: `UF`.
     pub flag: String,
-    /// The same in words.
+    /// What it means.
     pub meaning: String,
     /// The object to look at.
     pub object: Option<String>,
 }
 
 impl Trace {
-    /// A trace that has come as far as a Gateway, if at all.
+    /// An empty trace of `request`.
     pub(super) fn new(request: &Request) -> Self {
         Self {
             api_version: API_VERSION.to_owned(),
@@ -243,13 +243,13 @@ impl Trace {
         }
     }
 
-    /// The same, with Envoy's own answer.
+    /// Sets a local reply from Envoy as the answer.
     pub(super) fn answered(mut self, status: u32, text: &str) -> Self {
         self.answer = Answer { status: Some(status), text: format!("{status} from Envoy: {text}"), location: None };
         self
     }
 
-    /// The same, with an answer that says what is wrong with the request.
+    /// Sets a rejection of the request as the answer, with its cause and fix.
     pub(super) fn refused(self, Refused { status, why, fix }: Refused) -> Self {
         let mut trace = self.answered(status, &why);
         trace.cause = Some(trace.answer.text.clone());
@@ -257,7 +257,7 @@ impl Trace {
         trace
     }
 
-    /// The same, with no answer at all.
+    /// Records that there is no HTTP response, and why.
     pub(super) fn without_answer(mut self, text: &str, cause: String) -> Self {
         self.answer.text = text.to_owned();
         self.cause = Some(cause);
@@ -270,7 +270,7 @@ impl Trace {
         self.considered.iter().find(|route| route.taken)
     }
 
-    /// Whether a client gets what the authors of the Routes mean: a backend's answer, or one of Envoy's that is no error.
+    /// Whether the client gets the intended response: a backend's, or one from Envoy that isn't an error.
     #[must_use]
     pub fn is_well(&self) -> bool {
         self.cause.is_none() && self.answer.status.is_none_or(|status| status < 500)

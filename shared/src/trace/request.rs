@@ -1,4 +1,4 @@
-//! One request, as it is asked about.
+//! The request to trace.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -15,7 +15,7 @@ const METHODS: &str = "GET HEAD POST PUT DELETE CONNECT OPTIONS TRACE PATCH ACL 
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Request {
-    /// Its method, in capitals.
+    /// Its method, in upper case.
     pub method: String,
     /// Whether it comes over TLS.
     pub secure: bool,
@@ -27,24 +27,24 @@ pub struct Request {
     pub authority: String,
     /// Its path with the query.
     pub path: String,
-    /// Its other headers, by names in small letters.
+    /// Its other headers, with names in lower case.
     pub headers: Vec<(String, String)>,
-    /// The server name its TLS asks for; empty without TLS.
+    /// Its TLS server name (SNI); empty without TLS.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub server_name: String,
-    /// The address that its connection comes from, where that is said.
+    /// The source address of its connection, if given.
     pub from: Option<IpAddr>,
-    /// Headers that it has and whose values only the proxy knows.
+    /// Headers that are present but whose values can't be predicted.
     #[serde_with(skip_apply)]
     #[serde(skip)]
     pub(super) hidden: Vec<String>,
 }
 
 impl Request {
-    /// Reads a request as curl takes it. `headers` are `Name: value`; `Host` takes the place of the URL's.
+    /// Parses a request given as for curl. `headers` are `Name: value`; `Host` overrides the URL's host.
     ///
     /// # Errors
-    /// What is wrong with it, in words.
+    /// A message on what is invalid.
     pub fn parse(method: &str, url: &str, headers: &[String], server_name: Option<&str>) -> Result<Self, String> {
         let is_method = |word: &str| METHODS.split(' ').any(|known| known == word);
         let method = method.to_ascii_uppercase();
@@ -87,19 +87,19 @@ impl Request {
         })
     }
 
-    /// The same from a client with this address.
+    /// Sets the client's address.
     #[must_use]
     pub fn from(self, from: Option<IpAddr>) -> Self {
         Self { from, ..self }
     }
 
-    /// The header `name`, several of one name with commas between them.
+    /// The header `name`, with multiple values joined by commas.
     pub(super) fn header(&self, name: &str) -> Option<String> {
         let values = self.values(&name.to_ascii_lowercase());
         (!values.is_empty()).then(|| values.join(","))
     }
 
-    /// The values of the header `name`, which is in small letters: routes look at each.
+    /// The values of the header `name`, given in lower case. Routes match each value separately.
     pub(super) fn values(&self, name: &str) -> Vec<&str> {
         match name {
             ":method" => vec![&self.method],

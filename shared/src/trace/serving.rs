@@ -1,4 +1,4 @@
-//! Whether a change that proxies acknowledged is of use yet: what they say of themselves since.
+//! Whether an acknowledged change has warmed and is serving requests, according to the proxies' admin interfaces.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,26 +12,26 @@ use crate::xds::table::ResourceType;
 /// A snapshot that differed from the one before.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Publication {
-    /// When proxies were told.
+    /// When it was published to the proxies.
     pub at: u64,
     /// Its version.
     pub version: String,
-    /// The types that differed, each with the version it got.
+    /// The resource types that changed, each with its new version.
     pub types: BTreeMap<ResourceType, String>,
 }
 
-/// How far a step is.
+/// The state of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Progress {
     /// It is done.
     Done(String),
-    /// It isn't, because of this.
+    /// It isn't done, for this reason.
     NotYet(String),
-    /// Nobody can tell, because of this.
+    /// Its state is unknown, for this reason.
     Unknown(String),
 }
 
-/// What one proxy says of itself, and what of that a change is about.
+/// One proxy's admin data, and the snapshot and clusters of a change.
 struct Look<'l> {
     node: &'l str,
     admin: &'l AdminFacts,
@@ -39,16 +39,16 @@ struct Look<'l> {
     clusters: &'l Clusters,
 }
 
-/// What proxies said of themselves after they had acknowledged a change.
+/// The proxies' admin data after they acknowledged a change.
 pub(super) struct Looks<'l> {
     looks: Vec<Look<'l>>,
-    /// Why one can't be asked.
+    /// Why a proxy couldn't be queried.
     unknown: Option<&'l str>,
     acknowledged: u64,
 }
 
 impl<'l> Looks<'l> {
-    /// At the proxies of these fleets that are connected; `concern` says which clusters the change is about.
+    /// Collects the data of these fleets' connected proxies; `concern` has the clusters that the change affects.
     pub(super) fn new(
         publications: impl IntoIterator<Item = (&'l Arc<str>, &'l Publication)>,
         acknowledged: u64,
@@ -70,7 +70,7 @@ impl<'l> Looks<'l> {
         Self { looks, unknown, acknowledged }
     }
 
-    /// Whether nothing that the change brought waits for anything.
+    /// Whether all clusters and listeners of the change have finished warming.
     pub(super) fn warmed(&self) -> Progress {
         if self.looks.is_empty() {
             return Progress::Unknown(format!("unknown: {}", self.unknown.unwrap_or("no proxy was asked")));
@@ -85,8 +85,8 @@ impl<'l> Looks<'l> {
         }
     }
 
-    /// Whether a backend got a request since. A cluster counts from when it was made, so only one that the change made can
-    /// tell.
+    /// Whether a backend has received a request since the change. A cluster's counters start at its creation, so only
+    /// clusters that the change created count.
     pub(super) fn served(&self) -> Progress {
         let new = self.looks.iter().flat_map(Look::requests).collect::<Vec<u64>>();
         match new.iter().sum() {
@@ -113,10 +113,10 @@ impl Look<'_> {
         cluster.or_else(|| listener.map(|name| format!("listener {name}")))
     }
 
-    /// For each cluster that the change made: how many requests it got.
+    /// The request count of each cluster that the change created.
     fn requests(&self) -> Vec<u64> {
         let Clusters::Named(names) = self.clusters else { return Vec::new() };
-        // The rate limit service is asked about requests that no backend gets, too.
+        // The rate limit service is also called for requests that reach no backend.
         let of_backends = names.iter().filter(|name| *name != CLUSTER);
         let counted = of_backends.filter_map(|name| self.admin.requests.get(name));
         counted.filter(|counted| counted.since >= self.publication.at).map(|counted| counted.sent).collect()

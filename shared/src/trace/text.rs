@@ -1,4 +1,4 @@
-//! Envoy's matchers of texts.
+//! Envoy's string matchers.
 
 use envoy_types::pb::envoy::r#type::matcher::v3::string_matcher::MatchPattern;
 use envoy_types::pb::envoy::r#type::matcher::v3::{RegexMatchAndSubstitute, StringMatcher};
@@ -6,7 +6,7 @@ use regex::bytes::Regex;
 
 use crate::values::RegularExpression;
 
-/// Whether `value` fits; `None` where nobody can tell without Envoy.
+/// Whether `value` matches; `None` if that can't be evaluated outside Envoy.
 pub(super) fn fits(matcher: &StringMatcher, value: &str) -> Option<bool> {
     let StringMatcher { ignore_case, match_pattern } = matcher;
     let fold = |text: &str| if *ignore_case { text.to_ascii_lowercase() } else { text.to_owned() };

@@ -1,8 +1,8 @@
-//! Ranges of addresses: `10.0.0.0/8`, `2001:db8::/32`.
+//! CIDR ranges: `10.0.0.0/8`, `2001:db8::/32`.
 
 use std::net::IpAddr;
 
-/// What is said of one that can't be read.
+/// The error message for an invalid range.
 pub const FORM: &str = "is no range of addresses; write it as 10.0.0.0/8, and a single address as 10.0.0.1/32";
 
 /// A range of addresses.
@@ -10,12 +10,12 @@ pub const FORM: &str = "is no range of addresses; write it as 10.0.0.0/8, and a 
 pub struct AddressRange {
     /// An address in it.
     pub address: IpAddr,
-    /// So many of its first bits are the same in all of them.
+    /// The prefix length, in bits.
     pub length: u8,
 }
 
 impl AddressRange {
-    /// The range that `text` names, if it does.
+    /// Parses a range; `None` if it is invalid.
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {
         let (address, length) = text.split_once('/')?;

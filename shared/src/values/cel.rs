@@ -1,14 +1,14 @@
-//! CEL expressions: their form, and whether Envoy 1.39 has the functions they call.
+//! Checks the syntax of CEL expressions, and whether Envoy 1.39 has the functions they call.
 
-/// So many brackets, and so many operations, Envoy takes inside each other. Whoever walks an expression after this check can count on it.
+/// Envoy's limit on the nesting of brackets and of operations. Code that walks a checked expression can rely on it.
 const DEPTH: usize = 32;
-/// So many characters it takes.
+/// Envoy's limit on the length, in characters.
 const LENGTH: usize = 100_000;
-/// Operators between two operands, those that bind least first. A row of these becomes a balanced tree.
+/// The logical operators, lowest precedence first. A chain of one of these becomes a balanced tree.
 const LOGICAL: [&str; 2] = ["||", "&&"];
-/// Those that bind more. In a row of these each has those before it inside.
+/// The other binary operators, lowest precedence first. A chain of these nests to the left.
 const BINARY: [&[&str]; 3] = [&["==", "!=", "<=", ">=", "<", ">", "in"], &["+", "-"], &["*", "/", "%"]];
-/// Words that can't be names.
+/// Reserved words.
 const RESERVED: [&str; 17] = [
     "as",
     "break",
@@ -29,8 +29,8 @@ const RESERVED: [&str; 17] = [
     "while",
 ];
 
-/// The functions there are: name, how many values each takes in brackets, and how many where it stands behind a value.
-/// Those that go through lists (`exists`, `map`, …) are switched off.
+/// The available functions: name, argument counts as a global function, and argument counts as a method. Comprehensions
+/// (`exists`, `map`, …) are disabled.
 const FUNCTIONS: [(&str, &[usize], &[usize]); 28] = [
     ("size", &[1], &[0]),
     ("contains", &[2], &[1]),
@@ -65,7 +65,7 @@ const FUNCTIONS: [(&str, &[usize], &[usize]); 28] = [
 /// Checks an expression.
 ///
 /// # Errors
-/// What is wrong, in words, with the place (in characters from the beginning).
+/// A message with the position (in characters from the beginning).
 pub fn check(expression: &str) -> Result<(), String> {
     if expression.chars().count() > LENGTH {
         return Err(format!("it is longer than {LENGTH} characters"));
@@ -89,9 +89,9 @@ pub fn check(expression: &str) -> Result<(), String> {
 struct Parser<'e> {
     rest: &'e str,
     depth: usize,
-    /// Whether what was read last is a field of something.
+    /// Whether the last expression parsed is a field selection.
     is_field: bool,
-    /// How many levels the tree of what was read last has.
+    /// The tree height of the last expression parsed.
     height: usize,
 }
 
@@ -104,7 +104,7 @@ impl<'e> Parser<'e> {
         }
     }
 
-    /// Takes `text` if it comes next.
+    /// Consumes `text` if it comes next.
     fn take(&mut self, text: &str) -> bool {
         self.space();
         match self.rest.strip_prefix(text) {
@@ -120,7 +120,7 @@ impl<'e> Parser<'e> {
         if self.take(text) { Ok(()) } else { Err(text) }
     }
 
-    /// Takes the characters at the beginning that `belongs`.
+    /// Consumes the leading characters for which `belongs` is true.
     fn take_while(&mut self, belongs: impl Fn(char) -> bool) -> &'e str {
         let end = self.rest.find(|character| !belongs(character)).unwrap_or(self.rest.len());
         let (taken, rest) = self.rest.split_at_checked(end).unwrap_or(("", self.rest));
@@ -157,7 +157,7 @@ impl<'e> Parser<'e> {
         Ok(())
     }
 
-    /// Takes a further operand of the same operation: the higher one counts.
+    /// Parses another operand of the same operation, keeping the greater height.
     fn beside(&mut self, operand: impl FnOnce(&mut Self) -> Result<(), &'static str>) -> Result<(), &'static str> {
         let before = self.height;
         operand(self)?;
@@ -189,7 +189,7 @@ impl<'e> Parser<'e> {
         Ok(())
     }
 
-    /// Takes `operator` if it comes next, and isn't just how a name begins.
+    /// Consumes `operator` if it comes next and isn't just the start of a name.
     fn operator(&mut self, operator: &str) -> bool {
         let before = self.rest;
         let is_next = self.word().map_or_else(|| self.take(operator), |word| word == operator);
@@ -208,7 +208,7 @@ impl<'e> Parser<'e> {
     }
 
     fn operand(&mut self) -> Result<(), &'static str> {
-        // Only a name, dots and all, can be that of a message.
+        // Only a name, possibly with dots, can be a message type.
         let mut is_name = self.primary()?;
         self.is_field &= !is_name;
         loop {
@@ -243,7 +243,7 @@ impl<'e> Parser<'e> {
         }
     }
 
-    /// Takes what operators and calls are about; says whether it is a name.
+    /// Parses a primary expression; returns whether it is a name.
     fn primary(&mut self) -> Result<bool, &'static str> {
         if self.take("(") {
             self.expression()?;
@@ -255,7 +255,7 @@ impl<'e> Parser<'e> {
         Ok(is_name)
     }
 
-    /// Takes a literal, a name or a call; says whether it is a name.
+    /// Parses a literal, a name or a call; returns whether it is a name.
     fn value(&mut self) -> Result<bool, &'static str> {
         let is_literal = if self.take("[") {
             self.list("]").map(|_| true)?
@@ -291,7 +291,7 @@ impl<'e> Parser<'e> {
         Ok(true)
     }
 
-    /// Values with commas between them, up to `end`; how many.
+    /// Parses comma-separated values up to `end`; returns their number.
     fn list(&mut self, end: &'static str) -> Result<usize, &'static str> {
         let mut values = 0;
         while !self.take(end) {
@@ -305,7 +305,7 @@ impl<'e> Parser<'e> {
         Ok(values)
     }
 
-    /// Pairs of what `key` takes and values, up to the closing brace.
+    /// Parses `key: value` pairs up to the closing brace.
     fn fields(&mut self, key: impl Fn(&mut Self) -> Result<(), &'static str>) -> Result<(), &'static str> {
         while !self.take("}") {
             self.take("?");
@@ -319,7 +319,7 @@ impl<'e> Parser<'e> {
         Ok(())
     }
 
-    /// Text or bytes, raw or not, in one or three quotes; `false` when something else comes.
+    /// Consumes a string or bytes literal, possibly raw or triple-quoted; `false` if none comes next.
     fn string(&mut self) -> Result<bool, &'static str> {
         self.space();
         let before = self.rest;
@@ -346,7 +346,7 @@ impl<'e> Parser<'e> {
         }
     }
 
-    /// Takes a number: `1`, `2u`, `0x1F`, `2.5`, `.5`, `1e-3`.
+    /// Consumes a number: `1`, `2u`, `0x1F`, `2.5`, `.5`, `1e-3`.
     fn number(&mut self) -> bool {
         self.space();
         let is_digit = |digit: char| digit.is_ascii_digit();
@@ -378,7 +378,7 @@ impl<'e> Parser<'e> {
     }
 }
 
-/// Whether there is a function of this name that `fits` the values it is given.
+/// Checks that a function of this name exists whose argument counts satisfy `fits`.
 fn function(name: &str, fits: impl Fn(&(&str, &[usize], &[usize])) -> bool) -> Result<(), &'static str> {
     let known = FUNCTIONS.iter().any(|function| function.0 == name && fits(function));
     if known { Ok(()) } else { Err("a function that Envoy has, with the values it takes,") }

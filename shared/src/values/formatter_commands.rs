@@ -1,12 +1,12 @@
-//! The commands Envoy 1.39 knows in substitution formats, and what each takes.
+//! The command operators of Envoy 1.39's substitution formats, and their parameters.
 //!
-//! Names and rules are those of the program itself: every word in it was offered to it as a command.
+//! Names and rules come from the Envoy binary: every word in it was tried as a command.
 
 use serde_json::Value;
 
 use super::cel;
 
-/// What goes without parameters and without a length.
+/// The commands that take no parameters and no length.
 const ALONE: &str = "\
     ACCESS_LOG_TYPE BYTES_RECEIVED BYTES_RETRANSMITTED BYTES_SENT CONNECTION_ID CONNECTION_TERMINATION_DETAILS \
     CUSTOM_FLAGS DOWNSTREAM_DECOMPRESSED_HEADER_BYTES_RECEIVED DOWNSTREAM_DECOMPRESSED_HEADER_BYTES_SENT \
@@ -38,20 +38,20 @@ const ALONE: &str = "\
     UPSTREAM_REMOTE_ADDRESS_ENDPOINT_ID UPSTREAM_REMOTE_PORT UPSTREAM_REQUEST_ATTEMPT_COUNT UPSTREAM_SERVER_NAME \
     UPSTREAM_TLS_CIPHER UPSTREAM_TLS_GROUP UPSTREAM_TLS_SESSION_ID UPSTREAM_TLS_VERSION \
     UPSTREAM_TRANSPORT_FAILURE_REASON UPSTREAM_WIRE_BYTES_RECEIVED UPSTREAM_WIRE_BYTES_SENT VIRTUAL_CLUSTER_NAME";
-/// What a filter extension adds, which logs are given where they need it.
+/// A command from an extension, which is added to the logs that use it.
 const WITHOUT_QUERY: &str = "REQ_WITHOUT_QUERY";
 
 /// A command: `%NAME(parameters):length%`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Command<'t> {
     name: &'t str,
-    /// Empty where there are none, with or without brackets.
+    /// Empty if there are none, with or without parentheses.
     parameters: &'t str,
     length: bool,
 }
 
 impl<'t> Command<'t> {
-    /// Reads the command whose first percent sign stands before `text`; with what follows it.
+    /// Parses a command from `text`, which follows its opening percent sign. Also returns the remaining text.
     pub(super) fn read(text: &'t str) -> Option<(Self, &'t str)> {
         let end = text.find(|it: char| !(it.is_ascii_uppercase() || it.is_ascii_digit() || it == '_'))?;
         let (name, after) = text.split_at_checked(end).filter(|(name, _)| !name.is_empty())?;
@@ -59,7 +59,7 @@ impl<'t> Command<'t> {
             let (length, rest) = end_of_command(after)?;
             return Some((Self { name, parameters: "", length }, rest));
         };
-        // Parameters end at the first bracket behind which the command can end.
+        // Parameters end at the first `)` after which the command can end.
         inside.match_indices(')').find_map(|(at, _)| {
             let (parameters, after) = inside.split_at_checked(at)?;
             let (length, rest) = end_of_command(after.strip_prefix(')')?)?;
@@ -67,7 +67,7 @@ impl<'t> Command<'t> {
         })
     }
 
-    /// Its parameters, in parts.
+    /// Its colon-separated parameters.
     fn parts(&self) -> impl Iterator<Item = &'t str> {
         self.parameters.split(':')
     }
@@ -93,7 +93,7 @@ impl<'t> Command<'t> {
     }
 }
 
-/// The end of a command: maybe a length, then the percent sign. Whether there is a length, and what follows.
+/// Parses an optional length and the closing percent sign. Returns whether there is a length, and the remaining text.
 fn end_of_command(text: &str) -> Option<(bool, &str)> {
     match text.strip_prefix(':') {
         None => Some((false, text.strip_prefix('%')?)),
@@ -107,7 +107,7 @@ fn end_of_command(text: &str) -> Option<(bool, &str)> {
 
 /// Checks a command in the value of a header.
 pub(super) fn of_header(command: &Command<'_>) -> Result<(), String> {
-    // An older way to write it, which headers still know.
+    // A legacy form that is still accepted in headers.
     if command.name == "PER_REQUEST_STATE" && !command.parameters.is_empty() && !command.length {
         return filter_state(command, &format!("{}:PLAIN", command.parameters));
     }
@@ -122,7 +122,7 @@ pub(super) fn of_log(command: &Command<'_>) -> Result<(), String> {
     anywhere(command)
 }
 
-/// Checks a command that every format knows.
+/// Checks a command that is valid in every format.
 pub(super) fn anywhere(command: &Command<'_>) -> Result<(), String> {
     match command.name {
         "REQ" | "REQUEST_HEADER" | "RESP" | "RESPONSE_HEADER" | "TRAILER" | "RESPONSE_TRAILER" | "STREAM_INFO_REQ" => {
@@ -181,13 +181,13 @@ pub(super) fn anywhere(command: &Command<'_>) -> Result<(), String> {
     }
 }
 
-/// One of these, or nothing.
+/// Checks that the parameters are empty or one of `known`.
 fn whole(command: &Command<'_>, known: &[&str]) -> Result<(), String> {
     let written = command.parameters;
     if written.is_empty() || known.contains(&written) { Ok(()) } else { Err(command.unknown(written, known)) }
 }
 
-/// A header and another one for when it isn't there.
+/// Checks a header name and an optional fallback header.
 fn headers(command: &Command<'_>) -> Result<(), String> {
     let names = command.parameters.split('?');
     if names.clone().count() > 2 {
@@ -204,7 +204,7 @@ fn headers(command: &Command<'_>) -> Result<(), String> {
     names.into_iter().find(|name| !is_name(name)).map_or(Ok(()), |name| Err(format!("{name:?} is no name of a header")))
 }
 
-/// The form of a time, without the sign for a new line: `%n`, with whatever modifies it.
+/// Checks that a time format has no newline specifier: `%n`, with any modifiers.
 fn time(command: &Command<'_>) -> Result<(), String> {
     let breaks_line = |after: &str| {
         let after = after.trim_start_matches(['-', '_', '0', '^', '#']);
@@ -248,7 +248,7 @@ fn metadata(command: &Command<'_>) -> Result<(), String> {
     if known.contains(&kind) { Ok(()) } else { Err(command.unknown(kind, &known)) }
 }
 
-/// The first of several commands that has a value, given as JSON.
+/// Checks `COALESCE`, whose JSON lists commands of which the first with a value is used.
 fn coalesce(command: &Command<'_>) -> Result<(), String> {
     let malformed = || {
         let example = r#"{"operators": ["REQUESTED_SERVER_NAME", {"command": "REQ", "param": ":authority"}]}"#;

@@ -1,17 +1,17 @@
-//! Users and their passwords, as `htpasswd -s` writes them. Envoy refuses a listener over one line that it can't read.
+//! Users and their passwords, as `htpasswd -s` writes them. One invalid line makes Envoy reject the listener.
 
 use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-/// How long a SHA-1 is.
+/// The length of a SHA-1 hash, in bytes.
 const SHA1: usize = 20;
 
-/// The list as Envoy reads it: without the blanks and carriage returns that editors leave around lines.
+/// The file in the form Envoy needs: without whitespace and carriage returns around lines.
 ///
 /// # Errors
-/// What is wrong with which line. Nothing of the line is repeated.
+/// Which line is invalid and why. The message never quotes the line.
 pub fn read(written: &[u8]) -> Result<String, String> {
     let written = String::from_utf8_lossy(written);
     let lines: Vec<&str> = written.trim_start_matches('\u{feff}').split('\n').map(str::trim).collect();
@@ -25,7 +25,7 @@ pub fn read(written: &[u8]) -> Result<String, String> {
     if users.is_empty() { Err("there is no user; add one with `htpasswd -s`".to_owned()) } else { Ok(lines.join("\n")) }
 }
 
-/// The user of a line that has the SHA-1 of a password, too.
+/// Checks that a line has a user and a SHA-1 password hash, and returns the user.
 fn user(line: &str) -> Result<&str, &'static str> {
     let both = line.split_once(':').filter(|(user, _)| !user.is_empty());
     let (user, password) = both.ok_or("a user, a colon and a password are wanted")?;

@@ -1,4 +1,4 @@
-//! Keys that tokens are signed with, as JSON Web Key Sets (RFC 7517). Envoy refuses a listener whose provider has no key it can use.
+//! Validates JSON Web Key Sets (RFC 7517). Envoy rejects a listener whose JWT provider has no usable key.
 
 use std::ops::RangeInclusive;
 
@@ -9,16 +9,16 @@ use ring::agreement::{self, Algorithm, ECDH_P256, ECDH_P384, EphemeralPrivateKey
 use ring::rand::SystemRandom;
 use serde_json::Value;
 
-/// With or without `=` at the end.
+/// Base64url, with or without padding.
 const TEXT: GeneralPurpose = GeneralPurpose::new(
     &URL_SAFE,
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
 
-/// Checks that a set has a key Envoy can use. The authority is Envoy 1.39, which was given sets with each of these faults.
+/// Checks that a set has a key Envoy can use. The rules were tested against Envoy 1.39, with a set for each fault.
 ///
 /// # Errors
-/// What is wrong with the first key where none is of use.
+/// The first key's fault, if no key is usable.
 pub fn check(set: &Value) -> Result<(), String> {
     let keys = set.get("keys").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
     let mut first = None;
@@ -32,12 +32,12 @@ pub fn check(set: &Value) -> Result<(), String> {
     Err(format!("the set has no key that Envoy can use: {fault}"))
 }
 
-/// Checks that the JSON of a set names no field twice, which most readers put up with and Envoy's doesn't.
+/// Checks that the JSON of a set has no duplicate field, which most parsers accept but Envoy's doesn't.
 ///
 /// # Errors
-/// Which it is.
+/// Which field is duplicated.
 pub fn check_text(set: &str) -> Result<(), String> {
-    // Unlike that of JSON, the tree of YAML refuses them.
+    // Unlike the JSON value type, the YAML one rejects duplicate keys.
     serde_json::from_str::<serde_yaml::Value>(set)
         .map(drop)
         .map_err(|wrong| format!("Envoy can't read the set: {wrong}"))
@@ -45,7 +45,7 @@ pub fn check_text(set: &str) -> Result<(), String> {
 
 fn check_key(key: &Value) -> Result<(), String> {
     let (kind, signs) = (text(key, "kty")?, key.get("alg").and_then(Value::as_str));
-    // Of some Envoy looks at the first two letters alone.
+    // For some key types, Envoy checks only the first two letters of `alg`.
     let signs_with = |known: &[&str]| match signs {
         Some(signs) if !known.iter().any(|known| signs == *known || signs.get(..2) == Some(known)) => {
             Err(format!("alg {signs} isn't for keys of kty {kind}"))
@@ -92,7 +92,7 @@ fn text<'k>(key: &'k Value, field: &str) -> Result<&'k str, String> {
     key.get(field).and_then(Value::as_str).ok_or_else(|| format!("it has no {field}"))
 }
 
-/// The bytes that `field` stands for.
+/// The base64url-decoded bytes of `field`.
 fn number(key: &Value, field: &str) -> Result<Vec<u8>, String> {
     let bytes = TEXT.decode(text(key, field)?).ok().filter(|bytes| !bytes.is_empty());
     bytes.ok_or_else(|| format!("{field} can't be read: it is to be base64url"))
@@ -108,7 +108,7 @@ fn check_rsa(modulus: &[u8], exponent: &[u8]) -> Option<()> {
     (fits && is_odd(exponent.last()) && (3..1 << 33).contains(&value)).then_some(())
 }
 
-/// Whether these are coordinates on the curve; where we can't say (P-521), whether they are as long.
+/// Whether the point is on the curve. For P-521, where we can't check that, only the length is checked.
 fn is_point(algorithm: Option<&'static Algorithm>, length: usize, coordinates: &[Vec<u8>; 2]) -> bool {
     if coordinates.iter().any(|it| it.len() > length) {
         return false;
@@ -116,7 +116,7 @@ fn is_point(algorithm: Option<&'static Algorithm>, length: usize, coordinates: &
     let Some(algorithm) = algorithm else { return true };
     let padded = coordinates.iter().flat_map(|it| std::iter::repeat_n(0, length - it.len()).chain(it.iter().copied()));
     let point: Vec<u8> = std::iter::once(4).chain(padded).collect();
-    // Whatever our half is, an agreement takes a point on the curve and no other.
+    // Key agreement only succeeds with a point on the curve, whatever our private key is.
     let half = EphemeralPrivateKey::generate(algorithm, &SystemRandom::new());
     half.is_ok_and(|half| {
         agreement::agree_ephemeral(half, &UnparsedPublicKey::new(algorithm, point), |_shared| ()).is_ok()

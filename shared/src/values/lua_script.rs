@@ -1,7 +1,8 @@
-//! Lua scripts for Envoy, judged by running them once: without files, programs or network, and for a limited time.
+//! Validates Lua scripts for Envoy by running them once in a sandbox: without files, programs or network, and for a
+//! limited time.
 //!
-//! Envoy refuses a listener over a script that it can't load. One that loads and fails is found out only by requests, so the
-//! strict check lets it meet one that is made up (`lua_script.lua`).
+//! Envoy rejects a listener with a script that doesn't load. A script that loads but fails only shows up on requests,
+//! so the strict check runs it on a mock request (`lua_script.lua`).
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -9,19 +10,19 @@ use std::rc::Rc;
 use mlua::chunk::ChunkMode;
 use mlua::{Function, HookTriggers, Lua, LuaOptions, LuaString, StdLib, Table, Value, VmState};
 
-/// What scripts are given, in Lua.
+/// The mock environment that scripts run in, written in Lua.
 const SURROUNDINGS: &str = include_str!("lua_script.lua");
-/// What Envoy calls.
+/// The functions that Envoy calls.
 const FUNCTIONS: [&str; 2] = ["envoy_on_request", "envoy_on_response"];
 
-/// So many bytes a script can hold while it is checked.
+/// The memory limit of a script during the check, in bytes.
 const MOST_MEMORY: usize = 16 << 20;
-/// So many instructions it is let run, looked at after each so many.
+/// The instruction limit, and the interval at which it is checked.
 const MOST_INSTRUCTIONS: u32 = 200_000;
 const INSTRUCTIONS_AT_ONCE: u32 = 1_000;
-/// So many steps its searches for patterns can take altogether.
+/// The limit on the total steps of a script's pattern matching.
 const MOST_STEPS: f64 = 50_000_000.0;
-/// So much of what a script says went wrong is told.
+/// The length at which a script's error message is truncated.
 const LONGEST_MESSAGE: usize = 200;
 
 /// How thoroughly a script is checked.
@@ -36,7 +37,7 @@ pub enum Check {
 /// Checks a script.
 ///
 /// # Errors
-/// What is wrong with it, in words.
+/// A message on what is wrong with it.
 pub fn check(code: &str, check: Check) -> Result<(), String> {
     if !FUNCTIONS.iter().any(|name| code.contains(name)) {
         return Err("the script defines neither envoy_on_request nor envoy_on_response".to_owned());
@@ -56,7 +57,7 @@ pub fn check(code: &str, check: Check) -> Result<(), String> {
     Ok(())
 }
 
-/// The script with the functions that Envoy calls under their right names; none where no name is nearly right.
+/// The script with misspelt names of Envoy's entry points corrected; `None` if there are none.
 #[must_use]
 pub fn meant(code: &str) -> Option<String> {
     let plain = |name: &str| name.replace('_', "").to_lowercase().trim_end_matches('s').to_owned();
@@ -85,7 +86,7 @@ fn run(code: &str, function: &str) -> mlua::Result<()> {
     }
 }
 
-/// Puts what scripts are given in place; what is left is the handle of a request.
+/// Sets up the mock environment and returns the request handle.
 fn surroundings(lua: &Lua) -> mlua::Result<Table> {
     let left = Rc::new(Cell::new(MOST_INSTRUCTIONS));
     let too_long = || mlua::Error::runtime("the script runs too long");
@@ -104,7 +105,8 @@ fn surroundings(lua: &Lua) -> mlua::Result<Table> {
     Ok(handle)
 }
 
-/// The most steps a search can take: each repetition in a pattern can end wherever those before it leave something.
+/// An upper bound on the steps of a pattern match: each repetition can end anywhere in the text that the earlier ones
+/// leave.
 fn steps_of(length: usize, pattern: &[u8]) -> f64 {
     let length = f64::from(u32::try_from(length).unwrap_or(u32::MAX)) + 1.0;
     let repetitions = pattern.iter().filter(|byte| matches!(byte, b'*' | b'+' | b'-' | b'?')).count();

@@ -1,8 +1,8 @@
-//! Values that Envoy has its own opinion of, one file a kind.
+//! Values that Envoy validates itself, one file per kind.
 //!
-//! Envoy refuses a whole resource, and with it everybody's newest configuration, over one value it can't read. So each kind
-//! has one judge, here: a type that can be made only through its check. Who holds one has nothing left to check, and a
-//! field of this type can't be filled with anything else.
+//! One invalid value makes Envoy reject the whole resource, which blocks updates for everyone who shares it. So each
+//! kind has one validator here: a type that can only be constructed through its check. A value of such a type needs no
+//! further validation.
 
 pub mod address_range;
 pub mod cel;

@@ -1,21 +1,22 @@
-//! A reader of RE2's language: what it refuses, how large a program it makes, and how Rust writes the same.
+//! A parser of RE2 syntax: validates an expression, estimates its program size, and translates it to Rust's regex
+//! syntax.
 //!
-//! The language isn't Rust's: each has forms the other refuses, or reads in another way.
+//! The two syntaxes differ: each has forms that the other rejects or interprets differently.
 
 use std::fmt::Write as _;
 
 use super::unicode_groups;
 
-/// What one repetition may ask for, and all that stand inside each other together.
+/// The maximum count of one repetition, and of the product of nested ones.
 const MAX_REPETITION: u64 = 1_000;
-/// How long a program Envoy makes of an expression at most, in steps. It has 8 MB for it, a step takes 16 bytes, and some
-/// are its own.
+/// The maximum program size in Envoy, in steps (RE2 instructions). It has 8 MB, a step takes 16 bytes, and some are
+/// overhead.
 const MAX_STEPS: u64 = 500_000;
 
-/// `expression` as Rust writes it for bytes, if RE2 takes it.
+/// Translates `expression` to a Rust byte regex, if RE2 accepts it.
 ///
 /// # Errors
-/// What is wrong with it, in words.
+/// A message on what is wrong with it.
 pub(super) fn in_rust(expression: &str) -> Result<String, String> {
     let rust = String::with_capacity(2 * expression.len());
     Reader { rest: expression, group: Group::default(), around: Vec::new(), rust, part_end: 0 }.read()
@@ -24,21 +25,21 @@ pub(super) fn in_rust(expression: &str) -> Result<String, String> {
 /// A part that a repetition can follow.
 #[derive(Clone, Copy, Debug)]
 struct Part {
-    /// The steps it takes, or a few more.
+    /// An upper bound on its steps.
     steps: u64,
-    /// The product of the repetitions inside each other.
+    /// The product of its nested repetition counts.
     repeats: u64,
 }
 
-/// What stands between two brackets, up to where the reader is.
+/// The contents of a group, as far as they are parsed.
 #[derive(Clone, Copy, Debug, Default)]
 struct Group {
     /// The steps of everything but the last part.
     steps: u64,
     repeats: u64,
-    /// The last part; none behind an opening bracket or a bar.
+    /// The last part; `None` after `(` or `|`.
     last: Option<Part>,
-    /// Whether letters match without regard to case.
+    /// Whether matching is case-insensitive.
     folds: bool,
 }
 
@@ -48,7 +49,7 @@ impl Group {
         self.last = Some(part);
     }
 
-    /// Nothing can repeat what was read so far.
+    /// Ends the last part, so that no repetition can apply to it.
     fn close(&mut self) {
         if let Some(Part { steps, repeats }) = self.last.take() {
             self.steps = self.steps.saturating_add(steps);
@@ -61,9 +62,9 @@ struct Reader<'e> {
     rest: &'e str,
     group: Group,
     around: Vec<Group>,
-    /// What was read so far, as Rust writes it.
+    /// The translation so far.
     rust: String,
-    /// Where the last part of that ends: a repetition belongs there, though flags may stand between.
+    /// Where the last part ends in `rust`. A repetition is inserted there, even if flags follow.
     part_end: usize,
 }
 
@@ -148,7 +149,7 @@ impl Reader<'_> {
         self.write(steps, Character(character));
     }
 
-    /// What follows an opening brace, where it is a repetition: `2}`, `2,}` or `2,5}`. Otherwise the brace is a plain one.
+    /// Parses a counted repetition after `{`: `2}`, `2,}` or `2,5}`. Otherwise the brace is a literal.
     fn counted(&mut self) -> Option<(u64, Option<u64>)> {
         let (inside, rest) = self.rest.split_once('}')?;
         let (least, most) = match inside.split_once(',') {
@@ -176,13 +177,13 @@ impl Reader<'_> {
         if repeats > MAX_REPETITION && times >= 2 {
             return Err(too_often());
         }
-        // What may be left out takes a step to decide about.
+        // Each optional copy takes one more step for the branch.
         let copies = times.max(1).saturating_mul(steps.saturating_add(1)).saturating_add(1);
         self.group.last = Some(Part { steps: copies, repeats });
         Ok(())
     }
 
-    /// What follows an opening bracket: a group, or flags.
+    /// Parses a group or flags after `(`.
     fn open(&mut self) -> Result<(), String> {
         let mut inside = Group { folds: self.group.folds, repeats: 1, ..Group::default() };
         self.rust.push('(');
@@ -215,7 +216,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// The flags behind `(?`; whether a group follows them.
+    /// Parses the flags after `(?`; returns whether a group follows.
     fn flags(&mut self, group: &mut Group) -> Result<bool, String> {
         let (mut off, mut any) = (false, false);
         loop {
@@ -249,7 +250,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// What follows a backslash outside of classes.
+    /// Parses an escape outside a class.
     fn escape(&mut self) -> Result<(), String> {
         if self.take("Q") {
             let (text, rest) = self.rest.split_once("\\E").unwrap_or((self.rest, ""));
@@ -257,7 +258,7 @@ impl Reader<'_> {
             text.chars().for_each(|character| self.literal(character.into()));
             return Ok(());
         }
-        // A boundary is one of ASCII's words, and `\C` is any byte.
+        // Word boundaries are ASCII-only, and `\C` is any byte.
         let others = [("b", r"(?-u:\b)"), ("B", r"(?-u:\B)"), ("A", r"\A"), ("z", r"\z"), ("C", "(?s-u:.)")];
         for (escape, rust) in others {
             if self.take(escape) {
@@ -274,7 +275,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// A class behind a backslash, such as `\d` or `\p{Greek}`: its steps, and Rust's form of it.
+    /// Parses an escaped class such as `\d` or `\p{Greek}`; returns its steps and its Rust form.
     fn escaped_class(&mut self) -> Result<Option<(u64, String)>, String> {
         match self.peek() {
             Some(letter @ ('d' | 's' | 'w' | 'D' | 'S' | 'W')) => {
@@ -311,7 +312,7 @@ impl Reader<'_> {
         }
     }
 
-    /// A single character behind a backslash, by its code.
+    /// Parses an escaped character; returns its code point.
     fn escaped_character(&mut self) -> Result<u32, String> {
         let Some(next) = self.next() else { return Err("a backslash stands at the end".to_owned()) };
         let unknown = || format!("\\{next} is nothing that RE2 knows");
@@ -338,7 +339,7 @@ impl Reader<'_> {
             }
             '0'..='7' => {
                 let octal = |it: Option<char>| it.and_then(|it| it.to_digit(8));
-                // One digit would be a reference back to a group, which RE2 doesn't have.
+                // A single digit would be a backreference, which RE2 doesn't support.
                 if next != '0' && octal(self.peek()).is_none() {
                     return Err(format!("\\{next} refers back to a group, which RE2 can't"));
                 }
@@ -355,7 +356,7 @@ impl Reader<'_> {
         }
     }
 
-    /// What follows an opening square bracket.
+    /// Parses a character class after `[`.
     fn class(&mut self) -> Result<(), String> {
         let mut steps: u64 = if self.take("^") { 10 } else { 1 };
         self.rust.push_str(if steps == 10 { "[^" } else { "[" });
@@ -414,7 +415,7 @@ impl Reader<'_> {
     }
 }
 
-/// A character as Rust writes it, whatever it may mean otherwise.
+/// A code point, displayed as a literal in Rust's regex syntax.
 struct Character(u32);
 
 impl std::fmt::Display for Character {
@@ -422,7 +423,7 @@ impl std::fmt::Display for Character {
         match char::from_u32(self.0) {
             Some(plain) if plain.is_ascii_alphanumeric() => write!(f, "{plain}"),
             Some(other) => write!(f, "\\x{{{:X}}}", u32::from(other)),
-            // Half of a pair stands in no text.
+            // A surrogate, which occurs in no valid text.
             None => write!(f, "\\x{{FFFFF}}"),
         }
     }
@@ -433,15 +434,15 @@ const POSIX_CLASSES: [&str; 14] = [
     "xdigit",
 ];
 
-/// A number of a repetition. One that begins with 0 is none, and makes the brace a plain one.
+/// Parses a repetition count. A leading 0 makes it invalid, and the brace a literal.
 fn count(digits: &str) -> Option<u64> {
     let number = !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit());
     let plain = digits.len() == 1 || !digits.starts_with('0');
-    // Nine digits are as many as it counts.
+    // RE2 reads at most nine digits.
     (number && plain && digits.len() <= 9).then(|| digits.parse().ok()).flatten()
 }
 
-/// The steps of one character, with other forms of the letter where case doesn't count.
+/// The steps of one character, including its other cases if matching is case-insensitive.
 fn steps_of(character: u32, folds: bool) -> u64 {
     match char::from_u32(character) {
         Some('k' | 'K' | 's' | 'S') if folds => 4,

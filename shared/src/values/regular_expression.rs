@@ -1,22 +1,22 @@
-//! Regular expressions of RE2, which Envoy matches with.
+//! RE2 regular expressions, as Envoy uses them.
 
 use regex::bytes::{Regex, RegexBuilder};
 use serde::{Deserialize, Serialize};
 
 use super::re2;
 
-/// A regular expression that Envoy takes.
+/// A regular expression that Envoy accepts.
 ///
-/// The authority is RE2's parser as Envoy 1.39 carries it, with the limits of the fleet's bootstrap.
+/// Validation follows the RE2 parser in Envoy 1.39, with the limits of the fleet's bootstrap.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct RegularExpression(String);
 
 impl RegularExpression {
-    /// The expression, if RE2 can read it.
+    /// The expression, if RE2 accepts it.
     ///
     /// # Errors
-    /// What is wrong with it, in words.
+    /// A message on what is wrong with it.
     pub fn new(text: impl Into<String>) -> Result<Self, String> {
         let text = text.into();
         if text.is_empty() {
@@ -32,7 +32,7 @@ impl RegularExpression {
         Self(text.split('*').map(quoted).collect::<Vec<_>>().join(".*"))
     }
 
-    /// What was probably meant by a text that is no expression: its last bracket is closed, or it is a pattern for files.
+    /// A likely correction of an invalid expression: closes its last bracket, or converts it from a glob pattern.
     #[must_use]
     pub fn meant(text: &str) -> Option<Self> {
         let closed = [")", "]"].iter().filter(|_| !text.ends_with('\\')).map(|bracket| format!("{text}{bracket}"));
@@ -40,7 +40,7 @@ impl RegularExpression {
         closed.or_else(|| text.starts_with('*').then(|| Self::of_wildcard(text)))
     }
 
-    /// The expression, ready to be held against texts: it finds what Envoy would find. `None` where it is too large here.
+    /// The compiled expression, which matches what Envoy would match. `None` if it is too large to compile here.
     #[must_use]
     pub fn compiled(&self) -> Option<Regex> {
         const LARGEST: usize = 64 << 20;
@@ -68,7 +68,7 @@ impl From<RegularExpression> for String {
     }
 }
 
-/// `text` with everything escaped that means something in RE2, as Go's `regexp.QuoteMeta` does it.
+/// Escapes the RE2 metacharacters in `text`, as Go's `regexp.QuoteMeta` does.
 #[must_use]
 pub fn quoted(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 4);
@@ -81,8 +81,9 @@ pub fn quoted(text: &str) -> String {
     out
 }
 
-/// What takes `path` with whatever query follows it; as a prefix with further elements, too: /a is a prefix of /a/b and not of /ab.
-/// Over HTTP/2 a query may hold bytes that are no UTF-8, and a dot stands for none of these: one that is `strict` takes them.
+/// An expression that matches `path` with any query and, as a prefix, with further segments: /a is a prefix of /a/b but
+/// not of /ab. Over HTTP/2 a query may contain invalid UTF-8, which `.` doesn't match; a `strict` expression matches
+/// that too.
 #[must_use]
 pub fn of_path(path: &str, is_prefix: bool, strict: bool) -> String {
     let rest = if strict { r"\C*" } else { ".*" };

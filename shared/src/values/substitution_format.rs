@@ -1,4 +1,4 @@
-//! Texts with commands between percent signs, such as `%REQ(x-user)%`, which Envoy fills in.
+//! Substitution formats: strings with command operators, such as `%REQ(x-user)%`, which Envoy fills in.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,16 +6,16 @@ use super::formatter_commands::{self, Command};
 
 /// The value of a header that is added. `%%` is a percent sign.
 ///
-/// The authority is Envoy 1.39's parser of substitution formats, as it stands for headers.
+/// Validation follows Envoy 1.39's parser of substitution formats for headers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct SubstitutionFormat(String);
 
 impl SubstitutionFormat {
-    /// The format, if Envoy can read it.
+    /// The format, if Envoy accepts it.
     ///
     /// # Errors
-    /// What is wrong with it and what to write instead, in words that follow the text.
+    /// What is wrong and what to write instead, phrased to follow the text in a message.
     pub fn new(text: impl Into<String>) -> Result<Self, String> {
         let text = text.into();
         check(&text, formatter_commands::of_header)?;
@@ -43,18 +43,18 @@ impl From<SubstitutionFormat> for String {
     }
 }
 
-/// Checks a format of access logs and traces, which know other commands than headers do.
+/// Checks a format of access logs and traces, which support different commands than headers.
 ///
 /// # Errors
-/// What is wrong with it and what to write instead, in words that follow the text.
+/// What is wrong and what to write instead, phrased to follow the text in a message.
 pub fn check_log_format(text: &str) -> Result<(), String> {
     check(text, formatter_commands::of_log)
 }
 
-/// Checks the body of a response that a proxy gives itself.
+/// Checks the body format of a local reply.
 ///
 /// # Errors
-/// What is wrong with it and what to write instead, in words that follow the text.
+/// What is wrong and what to write instead, phrased to follow the text in a message.
 pub fn check_body_format(text: &str) -> Result<(), String> {
     check(text, formatter_commands::anywhere)
 }

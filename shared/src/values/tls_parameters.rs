@@ -1,5 +1,5 @@
-//! What TLS settings name: cipher suites, curves and signature algorithms, as BoringSSL calls them. One that it doesn't know
-//! makes Envoy refuse the whole listener or cluster.
+//! The names of cipher suites, curves and signature algorithms in BoringSSL. An unknown name makes Envoy reject the
+//! whole listener or cluster.
 
 /// Cipher suites of TLS up to 1.2 that Envoy has, by OpenSSL's and IANA's names (Envoy, `TlsParameters.cipher_suites`).
 const CIPHERS: &[(&str, &str)] = &[
@@ -19,7 +19,7 @@ const CIPHERS: &[(&str, &str)] = &[
     ("AES256-SHA", "TLS_RSA_WITH_AES_256_CBC_SHA"),
 ];
 
-/// Groups for the exchange of keys; tried with Envoy 1.39.
+/// Key exchange groups; tested with Envoy 1.39.
 const CURVES: &[&str] = &[
     "X25519",
     "x25519",
@@ -54,9 +54,9 @@ const SIGNATURES: &[&str] = &[
 /// A name in TLS settings that Envoy doesn't have.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unknown {
-    /// The list it stands in.
+    /// The field that lists it.
     pub field: &'static str,
-    /// Its place there.
+    /// Its index in that list.
     pub index: usize,
     /// What is wrong, and what to do.
     pub message: String,
@@ -78,7 +78,7 @@ fn is_cipher(name: &str) -> bool {
     CIPHERS.iter().any(|(openssl, iana)| name == *openssl || name == *iana)
 }
 
-/// OpenSSL's names say how it is signed and hashed: `RSA+SHA256`.
+/// Also accepts OpenSSL's names, which combine signature and hash: `RSA+SHA256`.
 fn is_signature(name: &str) -> bool {
     let of_openssl = |(signed, hashed): (&str, &str)| match hashed {
         "SHA1" => ["RSA", "ECDSA"].contains(&signed),

@@ -1,6 +1,6 @@
-//! The classes of characters that RE2 knows by name, with the steps each takes in a program.
+//! RE2's named Unicode classes, with the program steps each takes.
 
-/// Name and steps, as Envoy 1.39 tells them.
+/// Names and steps, as reported by Envoy 1.39.
 const GROUPS: &str = "\
     Adlam:25 Ahom:26 Anatolian_Hieroglyphs:23 Any:11 Arabic:122 Armenian:31 Avestan:22 Balinese:23 Bamum:31 \
     Bassa_Vah:25 Batak:22 Bengali:34 Bhaiksuki:27 Bopomofo:31 Brahmi:23 Braille:21 Buginese:23 Buhid:22 C:108 \
@@ -25,7 +25,7 @@ const GROUPS: &str = "\
     Thaana:20 Thai:23 Tibetan:27 Tifinagh:26 Tirhuta:24 Toto:24 Ugaritic:23 Vai:23 Vithkuqi:31 Wancho:23 \
     Warang_Citi:25 Yezidi:24 Yi:24 Z:38 Zanabazar_Square:23 Zl:23 Zp:23 Zs:37";
 
-/// The steps of the class `name`, or a few more; `None` where there is no such class.
+/// An upper bound on the steps of the class `name`; `None` if there is no such class.
 pub(super) fn steps(name: &str) -> Option<u64> {
     GROUPS.split(' ').find_map(|group| group.strip_prefix(name)?.strip_prefix(':')?.parse().ok())
 }

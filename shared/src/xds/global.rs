@@ -1,5 +1,5 @@
-//! What belongs to the fleet and to no HTTP route: the readiness listener, TCP and UDP, collectors of logs and traces,
-//! the proxies' own cluster and certificate.
+//! Fleet resources that belong to no HTTP route: the readiness listener, TCP and UDP, log and trace collectors, the
+//! proxies' own cluster and certificate.
 
 use super::cluster::add_cluster;
 use super::cluster::dns::ip_family;
@@ -54,7 +54,7 @@ pub(super) fn add_global(ir: &Xds, options: &Options, resources: &mut Resources,
     }
     if let Some(GlobalResources { envoy_client_certificate, proxy_service_cluster }) = &ir.global_resources {
         if let Some(destination) = proxy_service_cluster {
-            // Envoy compares its zone with those of its own fleet: any member counts.
+            // Envoy compares endpoint zones with those of its own fleet; one member is enough.
             let balancer = LoadBalancer {
                 least_request: Some(LeastRequest::default()),
                 prefer_local: Some(PreferLocalZone { min_endpoints_threshold: Some(1), ..PreferLocalZone::default() }),

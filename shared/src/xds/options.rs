@@ -15,17 +15,17 @@ pub struct Options {
     pub dns_domain: String,
     /// Whether listeners and route configurations are named by port (runtime flag `XDSNameSchemeV2`).
     pub name_scheme_v2: bool,
-    /// How proxies ask the global rate limit service.
+    /// How proxies call the global rate limit service.
     pub rate_limit_service: RateLimitService,
-    /// Whether several fleets share one host, so that no port can be the same for all.
+    /// Whether several fleets share one host, so that they can't all use the same port.
     pub shares_host: bool,
     /// Where proxies get Wasm modules in plain text ([`Config::module_server`]).
     pub module_server: Option<SocketAddr>,
     /// Whether route configurations are tied to the filters of their listener ([`super::tied_routes`]).
     pub ties_routes: bool,
-    /// Whether clients are kept from saying themselves where they are ([`Config::strict`]).
+    /// Whether to fix Envoy Gateway's bugs, such as clients being able to spoof their geolocation ([`Config::strict`]).
     pub strict: bool,
-    /// Who is asked about what is made, in order.
+    /// The extension servers whose hooks are called, in order.
     pub extension_servers: Arc<[ExtensionServer]>,
 }
 

@@ -14,11 +14,11 @@ use crate::names::SYSTEM_TRUST_STORE;
 const INVALID: &str = "Invalid";
 const RESOURCE_NOT_FOUND: &str = "ResourceNotFound";
 
-/// Applies the patches of every policy in turn, and tells what came of each that isn't refused already.
+/// Applies each policy's patches in turn, and returns a result for each policy that wasn't already rejected.
 pub(super) fn apply(policies: &[EnvoyPatchPolicy], table: &mut Table) -> Vec<Patched> {
     let mut all = Vec::new();
     for EnvoyPatchPolicy { status, json_patches } in policies.iter().filter(|policy| !policy.status.is_refused()) {
-        // A copy shares everything that stays as it is.
+        // The clone shares all unchanged resources.
         let mut changed = table.clone();
         let mut allowance = Allowance::FLEET;
         let result = json_patches.iter().enumerate().try_for_each(|(index, patch)| {

@@ -1,16 +1,17 @@
-//! What the IR asked for and the table does not hold: values for status, logs and exit codes, never a panic.
+//! Parts of the IR that couldn't be translated. They are reported in status, logs and exit codes, and never cause a
+//! panic.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// One thing the IR asked for that the table does not hold.
+/// One part of the IR that couldn't be translated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     /// The IR name of the listener, route or cluster.
     pub object: Arc<str>,
-    /// The feature, in the IR's words (`retry`, `security.jwt`).
+    /// The feature's name in the IR (`retry`, `security.jwt`).
     pub feature: &'static str,
-    /// What is wrong and what became of it, in words.
+    /// A human-readable description of the error and its consequence.
     pub message: String,
 }
 
@@ -20,12 +21,12 @@ impl fmt::Display for Problem {
     }
 }
 
-/// A part of Envoy's configuration that can't be made from the IR; who called knows which object it is part of.
+/// An error in building part of Envoy's configuration. The caller adds the object it belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Invalid {
-    /// The feature, in the IR's words.
+    /// The feature's name in the IR.
     pub(super) feature: &'static str,
-    /// What is wrong, in words.
+    /// A human-readable description of the error.
     pub(super) message: String,
 }
 
@@ -34,7 +35,7 @@ impl Invalid {
         Self { feature, message: message.into() }
     }
 
-    /// The problem of the object with this name.
+    /// Turns it into a problem of the named object.
     pub(super) fn of(self, object: &str) -> Problem {
         Problem { object: object.into(), feature: self.feature, message: self.message }
     }

@@ -1,5 +1,5 @@
-//! What the rate limit service is told to count: a configuration for each domain that proxies ask
-//! about, in the service's own messages (envoyproxy/ratelimit, `ratelimit.config.ratelimit.v3`).
+//! The rate limit service's configuration: one for each domain that proxies use, in the service's own messages
+//! (envoyproxy/ratelimit, `ratelimit.config.ratelimit.v3`).
 
 use std::collections::BTreeMap;
 
@@ -14,11 +14,11 @@ use crate::xds::message::encode::pack;
 
 pub(crate) use crate::xds::http_filters::rate_limit::global::CLUSTER;
 
-/// The type of the resources by which the service asks for its configuration.
+/// The xDS type URL of the service's configuration.
 pub const TYPE_URL: &str = "type.googleapis.com/ratelimit.config.ratelimit.v3.RateLimitConfig";
 
-/// The configurations of all domains that routes of `listeners` are counted in. A domain that routes of several fleets
-/// share is there once: the service refuses everything when one comes twice.
+/// The configurations of all domains that the routes of `listeners` use. A domain shared by several fleets appears
+/// once: the service rejects everything if a domain is duplicated.
 #[must_use]
 pub fn configurations<'i>(listeners: impl IntoIterator<Item = &'i HttpListener>) -> Vec<Any> {
     let mut domains: BTreeMap<String, Node> = BTreeMap::new();
@@ -37,7 +37,7 @@ pub fn configurations<'i>(listeners: impl IntoIterator<Item = &'i HttpListener>)
     domains.into_iter().map(configuration).collect()
 }
 
-/// A name of a domain, with the limit of what is counted under it and the names below.
+/// A node in a domain's descriptor tree: its limit and its children.
 #[derive(Debug, Default)]
 struct Node {
     limit: Option<(RateLimitPolicy, bool)>,
@@ -66,7 +66,7 @@ impl Node {
 }
 
 fn policy(source: &RateLimitValue) -> RateLimitPolicy {
-    // Where a request brings its own limit, the proxy sends it along.
+    // A limit from request metadata is sent by the proxy with each call.
     let RateLimitValue { requests, unit, from_metadata: _ } = source;
     let unit = match unit {
         Some(RateLimitUnit::Second) => Unit::Second,
@@ -81,47 +81,47 @@ fn policy(source: &RateLimitValue) -> RateLimitPolicy {
     RateLimitPolicy { unit: unit.into(), requests_per_unit: *requests }
 }
 
-/// What is counted in one domain.
+/// The configuration of one domain.
 #[derive(Clone, PartialEq, Message)]
 pub struct RateLimitConfig {
     /// The name of the resource.
     #[prost(string, tag = "1")]
     pub name: String,
-    /// The domain that proxies name.
+    /// The domain that proxies send.
     #[prost(string, tag = "2")]
     pub domain: String,
-    /// What is counted.
+    /// The top-level descriptors.
     #[prost(message, repeated, tag = "3")]
     pub descriptors: Vec<RateLimitDescriptor>,
 }
 
-/// A key and a value that proxies send, and what follows it.
+/// A descriptor entry that proxies send, with its nested descriptors.
 #[derive(Clone, PartialEq, Message)]
 pub struct RateLimitDescriptor {
     /// The key.
     #[prost(string, tag = "1")]
     pub key: String,
-    /// Its value; where it is empty, each value is counted on its own.
+    /// Its value; if empty, each distinct value is counted separately.
     #[prost(string, tag = "2")]
     pub value: String,
-    /// The limit, where no more has to follow.
+    /// The limit for descriptors that end at this entry.
     #[prost(message, optional, tag = "3")]
     pub rate_limit: Option<RateLimitPolicy>,
-    /// What may follow.
+    /// Nested descriptors.
     #[prost(message, repeated, tag = "4")]
     pub descriptors: Vec<Self>,
-    /// Whether it is only counted.
+    /// Whether requests are only counted, without enforcing the limit.
     #[prost(bool, tag = "5")]
     pub shadow_mode: bool,
 }
 
-/// How many in which time.
+/// A number of requests per unit of time.
 #[derive(Clone, PartialEq, Message)]
 pub struct RateLimitPolicy {
-    /// In which time.
+    /// The unit of time.
     #[prost(enumeration = "Unit", tag = "1")]
     pub unit: i32,
-    /// How many.
+    /// The number of requests.
     #[prost(uint32, tag = "2")]
     pub requests_per_unit: u32,
 }

@@ -1,10 +1,10 @@
-//! Route configurations that belong to the filters of their listener.
+//! Ties each route configuration to the HTTP filters of its listener.
 //!
-//! What a route asks of a filter only counts where the connection manager has that filter. A proxy gets both one after
-//! the other, and old connections keep the old manager for a while: between a listener without the old guard and routes
-//! that don't know the new one yet, requests would pass unguarded. So a route configuration carries a mark of the filters
-//! it was made for in its name. A manager with other filters asks for another one, waits for it, and only then takes over;
-//! the old one keeps the routes it had.
+//! Per-route filter config only takes effect if the connection manager has that filter. A proxy receives listeners and
+//! routes separately, and old connections keep the old manager for a while. If the listener has dropped the old auth
+//! filter and the routes don't configure the new one yet, requests would pass unprotected. So a route configuration's
+//! name includes a hash of the filters it was built for. A manager with different filters requests a different
+//! configuration, waits for it, and only then takes over; the old manager keeps its routes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,16 +19,16 @@ use super::message::pb::listener::filter::ConfigType;
 use super::message::pb::listener::{Filter, Listener};
 use super::table::{Resource, ResourceType, Table};
 
-/// What stands between the name of a route configuration and the mark. Names of objects don't have it.
+/// The separator between a route configuration's name and the filter hash. Object names can't contain it.
 const BEFORE_MARK: char = '~';
 
-/// The name of a route configuration without its mark: as Envoy Gateway calls it.
+/// A route configuration's name without the filter hash, as Envoy Gateway names it.
 #[must_use]
 pub fn plain_name(name: &str) -> &str {
     name.split_once(BEFORE_MARK).map_or(name, |(plain, _)| plain)
 }
 
-/// Marks the route configurations of `table`, and has its listeners ask for them.
+/// Adds the filter hash to the names of the route configurations in `table`, and to the listeners' references to them.
 pub(super) fn tie(table: &mut Table) {
     let mut marked: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     let listeners: Vec<Arc<Resource>> = table.of(ResourceType::Listener).iter().cloned().collect();
@@ -50,13 +50,15 @@ pub(super) fn tie(table: &mut Table) {
         let Some(configuration) = configurations.get(&plain).cloned() else { continue };
         configurations.remove(&plain);
         for name in names {
-            // The body is shared, and keeps the plain name: whoever sends it puts the other one behind it, which counts.
+            // The body is shared and keeps the plain name. The sender appends the hashed name, and in protobuf the last
+            // value wins.
             configurations.insert(Arc::new(Resource { name: name.into(), ..Resource::clone(&configuration) }));
         }
     }
 }
 
-/// Marks the route configuration that a connection manager asks for, and returns both names; none for other filters.
+/// Adds the filter hash to a connection manager's route configuration name, and returns the plain and hashed names;
+/// `None` for other filters.
 fn mark(filter: &mut Filter) -> Option<(String, String)> {
     let Some(ConfigType::TypedConfig(config)) = &mut filter.config_type else { return None };
     if !config.type_url.ends_with(".HttpConnectionManager") {

@@ -1,4 +1,4 @@
-//! From one fleet's IR to the table it is served: what changed is made, what didn't is kept.
+//! Translates one fleet's IR to its xDS table incrementally: only what changed is rebuilt.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ use crate::ir::patch::Patched;
 use crate::ir::xds::Xds;
 use crate::xds::http_filters::security::geo_ip;
 
-/// What an intermediate representation says by itself, before others change it.
+/// The translation of an IR, before extension server hooks and patches.
 #[derive(Clone, Debug, Default)]
 pub struct Draft {
     ir: Arc<Xds>,
@@ -45,20 +45,20 @@ pub struct Draft {
 pub struct Translated {
     /// The resources.
     pub table: Table,
-    /// What the IR asked for that is not in the table. Everything else is.
+    /// The parts of the IR that couldn't be translated. Everything else is in the table.
     pub problems: Vec<Problem>,
-    /// What came of patches of the resources.
+    /// The result of each patch policy.
     pub patched: Vec<Patched>,
-    /// What came of asking extension servers.
+    /// The result of the extension server hooks.
     pub heard: Heard,
 }
 
-/// Translates `ir`. `cache` is what the last translation of this fleet left there, under the same `options`; the result
-/// doesn't depend on it.
+/// Translates `ir`. `cache` is from the last translation of this fleet with the same `options`; the result doesn't
+/// depend on it.
 ///
 /// # Errors
-/// When the IR contradicts itself so that no table would mean what it says. Then nothing is made, the cache stays as it
-/// is, and the fleet should keep what it has.
+/// When the IR is so inconsistent that no table could represent it. Then nothing is built, the cache is unchanged, and
+/// the fleet should keep its current configuration.
 pub fn translate(ir: &Arc<Xds>, options: &Options, cache: &mut Cache) -> Result<Draft, Vec<Diagnostic>> {
     let faults = contradictions(ir);
     if !faults.is_empty() {
@@ -81,8 +81,8 @@ pub fn translate(ir: &Arc<Xds>, options: &Options, cache: &mut Cache) -> Result<
 }
 
 impl Draft {
-    /// The draft as others want it: extension servers, whose `answers` there are, and patches. `judged` is what is known of
-    /// these answers already; the result doesn't depend on it.
+    /// Applies extension server hooks, using the `answers` received so far, and patches. `judged` caches the validation
+    /// of these answers; the result doesn't depend on it.
     #[must_use]
     pub fn finish(&self, options: &Options, answers: &Answers, judged: &mut Judged) -> Translated {
         let Self { ir, table, problems } = self;
@@ -97,7 +97,7 @@ impl Draft {
     }
 }
 
-/// Listeners are told apart by name everywhere: in Envoy, in statuses, in the cache.
+/// Checks that HTTP listener names are set and unique: they identify listeners in Envoy, in statuses and in the cache.
 fn contradictions(ir: &Xds) -> Vec<Diagnostic> {
     let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
     let mut faults = Vec::new();
@@ -115,7 +115,8 @@ fn contradictions(ir: &Xds) -> Vec<Diagnostic> {
     faults
 }
 
-/// Contributions that go and come in one run. Going first keeps a content that only moved from looking contested.
+/// The contributions removed and added in one run. Removals are applied first, so that content that only moved doesn't
+/// look like a conflict.
 #[derive(Debug, Default)]
 struct Changes {
     removed: Vec<Contribution>,
@@ -123,7 +124,7 @@ struct Changes {
 }
 
 impl Changes {
-    /// Puts `new` in the place of `old`.
+    /// Replaces `old` with `new`.
     fn replace(&mut self, old: Made, new: &Made) {
         self.removed.extend(old.contributions);
         self.added.extend(new.contributions.iter().cloned());
@@ -146,7 +147,7 @@ impl Changes {
     }
 }
 
-/// Brings shared clusters up to date; tells whether there are still the same names.
+/// Updates the shared clusters, and returns whether their names are unchanged.
 fn update_shared_clusters(ir: &Xds, cache: &mut Cache, changes: &mut Changes) -> bool {
     let same_context = cache.fleet.routes_see_the_same(ir);
     let mut old = std::mem::take(&mut cache.shared_clusters);
@@ -180,7 +181,7 @@ fn update_shared_clusters(ir: &Xds, cache: &mut Cache, changes: &mut Changes) ->
     same_names
 }
 
-/// What became of an HTTP listener in this run.
+/// How an HTTP listener changed in this run.
 #[derive(Debug)]
 struct Updated {
     /// Whether its virtual hosts may differ.
@@ -258,7 +259,7 @@ fn update_listeners(
         };
         updated.push(Updated {
             hosts: routes.hosts || !keeps_fragments || !same_misdirected,
-            // Fragments that were made anew leave no trace of what the old ones wanted of the chain.
+            // If all fragments were rebuilt, it is unknown which filters the old ones needed.
             chain: routes.chain || !same_header || !keeps_fragments,
         });
         cache.listeners.push(ListenerState {
@@ -283,7 +284,8 @@ fn update_listeners(
     updated
 }
 
-/// The headers that say where clients are, if a route asks. Where none did, only one that is new can.
+/// The geolocation headers that the listener's routes match on. If there were none before, only changed routes are
+/// checked.
 fn location_headers(listener: &HttpListener, known: Option<&ListenerState>) -> Vec<&'static str> {
     match known.filter(|known| known.location_headers.is_empty() && known.routes.len() == listener.routes.len()) {
         Some(known) => {
@@ -317,7 +319,7 @@ fn own_secrets(listener: &HttpListener) -> Made {
     Made { contributions: resources.into_contributions(), problems }
 }
 
-/// Joins the route configurations in which something changed.
+/// Rebuilds the route configurations in which something changed.
 fn join_route_configs(updated: &[Updated], cache: &mut Cache, changes: &mut Changes) {
     let mut members: BTreeMap<Arc<str>, Vec<(&ListenerState, &Updated)>> = BTreeMap::new();
     for (state, updated) in cache.listeners.iter().zip(updated) {
@@ -405,7 +407,7 @@ fn update_ports(
     }
 }
 
-/// Makes what belongs to the fleet as a whole.
+/// Rebuilds the fleet-wide resources.
 fn update_global(ir: &Xds, options: &Options, cache: &mut Cache, changes: &mut Changes) {
     let mut resources = Resources::default();
     let mut problems = Vec::new();
@@ -416,7 +418,7 @@ fn update_global(ir: &Xds, options: &Options, cache: &mut Cache, changes: &mut C
     cache.global = made;
 }
 
-/// All problems, in the order of what they are about.
+/// All problems: those of ports, listeners, shared clusters and fleet-wide resources, in that order.
 fn problems(cache: &Cache) -> Vec<Problem> {
     let of_listeners = cache.listeners.iter().flat_map(|state| state.own.problems.iter().chain(&state.problems));
     let of_ports = cache.ports.values().flat_map(|port| &port.made.problems);

@@ -1,11 +1,11 @@
-//! Which Envoy program runs here, and whether it is the version this control plane was made for.
+//! Finds the Envoy binary on this host and reads its version.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use gateway_shared::names::ENVOY_VERSION;
 
-/// An Envoy program that was asked for its version.
+/// An Envoy binary and the version it reported.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EnvoyBinary {
     /// Where it is.
@@ -14,7 +14,7 @@ pub struct EnvoyBinary {
     pub version: String,
 }
 
-/// Finds the Envoy program: the one that was named, or the first `envoy` on `search_path`.
+/// Finds the Envoy binary: `named` if given, else the first `envoy` on `search_path`.
 ///
 /// # Errors
 /// When there is none, or it doesn't run.

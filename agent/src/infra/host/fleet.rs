@@ -1,4 +1,4 @@
-//! One fleet on this host: the Envoy it should be, and those it was until that one is ready (make before break).
+//! One fleet on this host: its desired Envoy, and older ones that run until it is ready (make before break).
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -14,8 +14,8 @@ use super::launch::{InstanceDir, Launch};
 /// The instances of a fleet, by digest.
 pub type FleetStatus = BTreeMap<String, InstanceStatus>;
 
-/// Keeps a fleet as `desired` says until that is `None` or its sender is gone; returns when no Envoy is left. The `first`
-/// instance may run already, and is held also when another one is desired by now.
+/// Reconciles a fleet with `desired` until that is `None` or its sender is dropped; returns when no Envoy is left. The
+/// `first` instance may already be running, and is leased even if a different one is desired by now.
 pub(super) async fn run(
     state_dir: PathBuf,
     guard_program: PathBuf,
@@ -33,7 +33,7 @@ pub(super) async fn run(
         let wanted_digest = wanted.as_ref().map(Launch::digest);
         for launch in first.take().into_iter().chain(wanted) {
             let digest = launch.digest();
-            // One of the same digest that is still draining is waited for: two can't share a directory.
+            // Wait for a draining instance with the same digest to exit: two can't share a directory.
             if running.contains_key(&digest) {
                 continue;
             }
@@ -48,7 +48,7 @@ pub(super) async fn run(
             });
             tokio::spawn(notify(receiver, changes.clone()));
         }
-        // The one that is wanted takes over once it is ready; until then those before it go on.
+        // The desired instance takes over once it is ready; until then the older ones keep running.
         let successor_ready = match &wanted_digest {
             Some(digest) => running.get(digest).is_some_and(|(_, status)| status.borrow().ready),
             None => true,
@@ -83,7 +83,7 @@ pub(super) async fn run(
     }
 }
 
-/// Passes on that a status changed, until its instance is gone.
+/// Forwards status change notifications until the instance is gone.
 async fn notify(mut status: watch::Receiver<InstanceStatus>, changes: watch::Sender<()>) {
     while status.changed().await.is_ok() {
         changes.send_replace(());

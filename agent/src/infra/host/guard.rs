@@ -1,8 +1,8 @@
-//! The guard: a small process of its own that runs one Envoy, so that Envoy outlives an agent that is killed and is
-//! no orphan either.
+//! The guard: a small separate process that supervises one Envoy, so that Envoy survives a killed agent without being
+//! orphaned.
 //!
-//! It starts Envoy again when Envoy ends by itself, and drains and stops it when the agent says so, when it is told to
-//! terminate, or when no agent has held a lease for the grace period.
+//! It restarts Envoy when Envoy exits on its own. It drains and stops Envoy on the agent's command, on SIGTERM, or when
+//! no agent has held a lease for the grace period.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -25,11 +25,11 @@ use super::log_file::LogFile;
 use crate::infra::admin_client::{AdminAddress, AdminClient};
 use crate::program::backoff::Backoff;
 
-/// How many lines of Envoy's are kept for an agent that is slow to take them; older ones are only in the file.
+/// How many Envoy log lines are buffered for a slow agent; older ones are only in the log file.
 const LINES_KEPT: usize = 1024;
 /// How long Envoy has to end after SIGTERM.
 const TERM_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often a draining Envoy is asked for its connections.
+/// How often a draining Envoy's connection count is polled.
 const DRAIN_POLL: Duration = Duration::from_millis(100);
 
 /// Runs the guard of the instance in `directory` until its Envoy has been stopped for good.
@@ -37,11 +37,11 @@ const DRAIN_POLL: Duration = Duration::from_millis(100);
 /// # Errors
 /// When the instance already has a guard, or its files can't be used.
 pub fn run(directory: &Path) -> anyhow::Result<()> {
-    // A session of our own: neither the terminal's Ctrl-C nor the end of the agent's group reaches us.
+    // Start a new session, so that neither the terminal's Ctrl-C nor signals to the agent's process group reach us.
     if let Err(error) = rustix::process::setsid() {
         eprintln!("guard: no session of its own ({error}); it ends with the agent's terminal");
     }
-    // Paths relative to the instance's directory are short, as the name of a socket has to be.
+    // Socket paths have a length limit, and paths relative to the instance's directory are short.
     std::env::set_current_dir(directory).with_context(|| format!("can't enter {}", directory.display()))?;
     let dir = InstanceDir::at(std::path::PathBuf::from("."));
     let mut lock = File::options().create(true).truncate(false).write(true).open(dir.lock())?;
@@ -53,7 +53,7 @@ pub fn run(directory: &Path) -> anyhow::Result<()> {
     let launch: Launch = serde_json::from_slice(&text).context("the launch file is not ours")?;
     std::fs::write(dir.bootstrap(), &launch.bootstrap).context("can't write the bootstrap file")?;
 
-    // One thread, the main one: the kernel ends Envoy when the thread that started it ends.
+    // Use only the main thread: the kernel kills Envoy when the thread that spawned it exits.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let outcome = runtime.block_on(Guard::new(dir.clone(), launch)?.run());
     drop(std::fs::remove_file(dir.socket()));
@@ -90,7 +90,7 @@ impl Guard {
     }
 
     async fn run(self) -> anyhow::Result<()> {
-        // What a guard that was killed left behind; the lock says that there is no other.
+        // Remove the socket a killed guard may have left; holding the lock proves that no other guard runs.
         drop(std::fs::remove_file(self.dir.socket()));
         let listener = UnixListener::bind(self.dir.socket()).context("can't listen on the guard's socket")?;
         let (leases, lease_count) = watch::channel(0_usize);
@@ -138,13 +138,13 @@ impl Guard {
             state.pid = None;
             state.admin = None;
         });
-        // Whoever is connected shall still read the last state.
+        // Give connected agents time to read the final state.
         tokio::time::sleep(Duration::from_millis(20)).await;
         serving.abort();
         Ok(())
     }
 
-    /// Notes that there is no Envoy now.
+    /// Records that Envoy exited or failed to start.
     fn went(&self, why: String) {
         self.log.line(&format!("guard: {why}"));
         drop(self.lines.send((true, why.clone())));
@@ -192,7 +192,7 @@ impl Guard {
         Ok(child)
     }
 
-    /// Takes Envoy down: no new work, time for what is open, SIGTERM, SIGKILL.
+    /// Stops Envoy: drains its connections, then sends SIGTERM, then SIGKILL.
     async fn stop(&self, child: &mut Child, reason: Reason) {
         self.log.line(&format!("guard: stopping Envoy ({reason:?})"));
         self.state.send_modify(|state| state.phase = Phase::Draining);
@@ -214,7 +214,7 @@ impl Guard {
     }
 }
 
-/// What can end an Envoy's time.
+/// The events that make the guard stop Envoy.
 struct StopReasons {
     terminate: Signal,
     lease_count: watch::Receiver<usize>,
@@ -248,7 +248,7 @@ impl StopReasons {
     }
 }
 
-/// Asks Envoy to send its clients away and waits until none is connected, at most `limit`.
+/// Starts draining Envoy and waits until it has no connections, for at most `limit`.
 async fn drain(admin: AdminClient, limit: Duration) {
     let started = Instant::now();
     for path in ["/healthcheck/fail", "/drain_listeners?graceful&skip_exit"] {
@@ -264,13 +264,13 @@ async fn drain(admin: AdminClient, limit: Duration) {
     }
 }
 
-/// Waits for Envoy to say where its admin interface is.
+/// Waits for Envoy to write its admin address file.
 async fn admin_address(dir: InstanceDir, state: watch::Sender<State>) {
     loop {
         let said = std::fs::read_to_string(dir.admin_address()).unwrap_or_default();
         let address = match said.trim().parse() {
             Ok(address) => Some(AdminAddress::Port(address)),
-            // The path of a socket is one from here.
+            // A socket path is relative to our working directory.
             Err(_) => std::path::absolute(said.trim()).ok().map(AdminAddress::Socket),
         };
         if let Some(address) = address {
@@ -284,7 +284,7 @@ async fn admin_address(dir: InstanceDir, state: watch::Sender<State>) {
     }
 }
 
-/// Copies what Envoy writes into its log file and to whoever listens.
+/// Copies Envoy's output to its log file and to connected agents.
 async fn relay<R: AsyncRead + Unpin>(
     from: R,
     error: bool,
@@ -301,7 +301,7 @@ async fn relay<R: AsyncRead + Unpin>(
     }
 }
 
-/// Answers agents. Each connection is a lease for as long as it lasts.
+/// Accepts connections from agents. Each open connection counts as a lease.
 async fn serve(
     listener: UnixListener,
     leases: Arc<watch::Sender<usize>>,
@@ -361,7 +361,7 @@ async fn converse(
     }
 }
 
-/// How a process ended, in words.
+/// Describes how a process exited.
 fn words(status: std::io::Result<ExitStatus>) -> String {
     match status {
         Ok(status) => match (status.code(), status.signal()) {
@@ -373,7 +373,7 @@ fn words(status: std::io::Result<ExitStatus>) -> String {
     }
 }
 
-/// Becomes Envoy, after asking the kernel to end it together with the guard.
+/// Execs Envoy, after setting the parent-death signal so that the kernel kills it when the guard exits.
 ///
 /// # Errors
 /// Whenever it returns: Envoy was not started.
@@ -381,7 +381,7 @@ pub fn become_envoy(guard: u32, program: &Path, arguments: &[std::ffi::OsString]
     if let Err(error) = rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL)) {
         return anyhow::anyhow!("can't tie Envoy's life to its guard's: {error}");
     }
-    // The guard may have ended before the kernel knew.
+    // The guard may have exited before the parent-death signal was set.
     let parent = rustix::process::getppid().map(|pid| pid.as_raw_nonzero().get());
     if parent.and_then(|pid| u32::try_from(pid).ok()) != Some(guard) {
         return anyhow::anyhow!("the guard {guard} has ended");

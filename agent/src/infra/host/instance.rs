@@ -1,4 +1,4 @@
-//! One Envoy instance seen from the agent: its guard is found or started, held, heard, and told to stop.
+//! The agent's side of one Envoy instance: finds or starts its guard, holds the lease, reads its events and stops it.
 
 use std::fs::File;
 use std::os::unix::process::CommandExt as _;
@@ -19,16 +19,16 @@ use crate::program::backoff::Backoff;
 /// How long a guard has to answer on its socket after its start.
 const GUARD_START: Duration = Duration::from_secs(5);
 
-/// What is known of one instance.
+/// The status of one instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InstanceStatus {
-    /// What its guard says of it.
+    /// The state reported by its guard.
     pub state: State,
-    /// Whether Envoy has said that it is ready for traffic.
+    /// Whether Envoy reports that it is ready for traffic.
     pub ready: bool,
-    /// Why it can't be run, when that is so.
+    /// Why it can't be run, if it can't.
     pub problem: Option<String>,
-    /// The file with what it says.
+    /// Envoy's log file.
     pub log: PathBuf,
 }
 
@@ -89,7 +89,7 @@ async fn start(program: &std::path::Path, dir: &InstanceDir, launch: &Launch) ->
         .stdin(Stdio::null())
         .stdout(Stdio::from(log.try_clone()?))
         .stderr(Stdio::from(log))
-        // Out of our process group: Ctrl-C on a terminal is for the agent, which then drains its Envoys.
+        // Use a separate process group: Ctrl-C on a terminal is for the agent, which then drains its Envoys.
         .process_group(0);
     let mut child = tokio::process::Command::from(command)
         .spawn()
@@ -98,7 +98,7 @@ async fn start(program: &std::path::Path, dir: &InstanceDir, launch: &Launch) ->
     loop {
         if let Ok(lease) = Lease::take(&dir.socket()).await {
             info!(ir_key = %launch.ir_key, dir = %dir.path().display(), "started an Envoy");
-            // Its end shows on the lease; here it is only waited for, so that no zombie stays.
+            // The lease detects the guard's exit; this wait only reaps the process, to avoid a zombie.
             tokio::spawn(async move { child.wait().await });
             return Ok(lease);
         }
@@ -115,7 +115,7 @@ async fn start(program: &std::path::Path, dir: &InstanceDir, launch: &Launch) ->
     }
 }
 
-/// Holds the lease until the guard goes; tells it to once `stop` is cancelled.
+/// Holds the lease until the guard exits. Sends it the stop command once `stop` is cancelled.
 async fn hold(
     mut lease: Lease,
     dir: &InstanceDir,
@@ -124,7 +124,7 @@ async fn hold(
     stop: &CancellationToken,
 ) {
     let mut told = None;
-    // Its own limits are tighter; this one is for a guard that hangs.
+    // The guard's own timeouts are shorter; this one covers a guard that hangs.
     let patience = Duration::from_millis(launch.drain_timeout_ms) + Duration::from_secs(15);
     let mut polling = tokio::time::interval(Duration::from_millis(100));
     polling.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -190,9 +190,9 @@ fn changed(ir_key: &str, state: State, status: &watch::Sender<InstanceStatus>) {
     });
 }
 
-/// Puts a line of Envoy's into our own log, at the level it has there.
+/// Writes an Envoy log line to our own log, at the same level.
 ///
-/// Envoy writes `[time][thread][level][component] [file:line] text`; what isn't of that form is an access log.
+/// Envoy writes `[time][thread][level][component] [file:line] text`; any other line is an access log entry.
 fn heard(ir_key: &str, error: bool, line: &str) {
     let level = line.strip_prefix('[').and_then(|rest| rest.split("][").nth(2));
     match level {

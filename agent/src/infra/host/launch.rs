@@ -1,4 +1,4 @@
-//! What a guard needs to know to run one Envoy, and where the two keep their files.
+//! A guard's parameters for running one Envoy, and the paths of their files.
 
 use std::path::{Path, PathBuf};
 
@@ -12,13 +12,13 @@ pub struct Launch {
     pub ir_key: String,
     /// The Envoy program.
     pub envoy: PathBuf,
-    /// Its arguments, but for those that name files of this instance.
+    /// Its arguments, except those that name files of this instance.
     pub arguments: Vec<String>,
     /// The bootstrap document (YAML).
     pub bootstrap: String,
     /// How long open connections may last once Envoy is to stop, in milliseconds.
     pub drain_timeout_ms: u64,
-    /// How long Envoy goes on without an agent, in milliseconds.
+    /// How long Envoy keeps running without an agent, in milliseconds.
     pub grace_ms: u64,
 }
 
@@ -97,19 +97,19 @@ impl InstanceDir {
         self.0.join("guard.lock")
     }
 
-    /// The socket the guard answers on.
+    /// The socket the guard listens on.
     #[must_use]
     pub fn socket(&self) -> PathBuf {
         self.0.join("guard.sock")
     }
 
-    /// What the guard itself has to say.
+    /// The guard's own log file.
     #[must_use]
     pub fn guard_log(&self) -> PathBuf {
         self.0.join("guard.log")
     }
 
-    /// What Envoy said.
+    /// Envoy's log file.
     #[must_use]
     pub fn envoy_log(&self) -> PathBuf {
         self.0.join("envoy.log")

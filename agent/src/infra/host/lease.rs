@@ -1,6 +1,6 @@
-//! What an agent and a guard say to each other: one JSON value a line, over a Unix socket in the instance's directory.
+//! The protocol between agent and guard: one JSON value per line, over a Unix socket in the instance's directory.
 //!
-//! The open connection itself is the lease. When the last one ends, the guard counts down.
+//! The open connection itself is the lease. When the last one closes, the guard's grace period starts.
 
 use std::path::Path;
 
@@ -15,11 +15,11 @@ use crate::program::sockets;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Command {
-    /// Drain Envoy, stop it and go.
+    /// Drain and stop Envoy, then exit.
     Stop,
 }
 
-/// How an Envoy is doing, as its guard sees it.
+/// An Envoy's lifecycle phase, as its guard sees it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Phase {
@@ -28,9 +28,9 @@ pub enum Phase {
     Starting,
     /// It runs, and its admin interface answers.
     Running,
-    /// It ended by itself and will be started again.
+    /// It exited on its own and will be restarted.
     BackingOff,
-    /// It takes its leave of its connections.
+    /// It is draining its connections.
     Draining,
     /// It has ended.
     Stopped,
@@ -55,19 +55,19 @@ pub enum Event {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct State {
-    /// What it is doing.
+    /// Its phase.
     pub phase: Phase,
-    /// Its process, while there is one.
+    /// Its process id, while it runs.
     pub pid: Option<u32>,
     /// The address of its admin interface, once it is known.
     pub admin: Option<AdminAddress>,
-    /// How often it had to be started again.
+    /// How often it was restarted.
     pub restarts: u32,
-    /// How it ended last, in words.
+    /// A description of its last exit.
     pub last_exit: Option<String>,
 }
 
-/// One end of the conversation, seen from the agent.
+/// The agent's end of the connection to a guard.
 #[derive(Debug)]
 pub struct Lease {
     events: Lines<BufReader<OwnedReadHalf>>,
@@ -89,7 +89,7 @@ impl Lease {
         receive(&mut self.events).await
     }
 
-    /// Says `command`.
+    /// Sends `command`.
     ///
     /// # Errors
     /// When the guard has gone.
@@ -98,12 +98,12 @@ impl Lease {
     }
 }
 
-/// The next value on a connection that can be read; `None` when it has ended.
+/// The next value on the connection that parses; `None` when the connection is closed.
 pub(super) async fn receive<T: serde::de::DeserializeOwned>(
     lines: &mut Lines<BufReader<impl AsyncRead + Unpin>>,
 ) -> Option<T> {
     while let Ok(Some(line)) = lines.next_line().await {
-        // A line of another version of us that we don't know is no reason to let go.
+        // Skip unknown messages from other versions of this program instead of dropping the lease.
         if let Ok(value) = serde_json::from_str(&line) {
             return Some(value);
         }

@@ -1,14 +1,14 @@
-//! The log file of one Envoy: appended to, and set aside once when it has grown large.
+//! The log file of one Envoy. It is rotated when it grows large, and one old file is kept.
 
 use std::fs::File;
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::sync::Mutex;
 
-/// The size at which a log file is set aside as `NAME.1`, in bytes.
+/// The size at which a log file is rotated to `NAME.1`, in bytes.
 const LIMIT: u64 = 10 * 1024 * 1024;
 
-/// A log file that never holds up who writes to it: what can't be written is lost.
+/// A best-effort log file: lines that can't be written are dropped.
 #[derive(Debug)]
 pub(super) struct LogFile {
     path: PathBuf,
@@ -23,7 +23,7 @@ impl LogFile {
         Ok(Self { path, open: Mutex::new((file, size)) })
     }
 
-    /// Appends a line of Envoy's.
+    /// Appends a line.
     pub(super) fn line(&self, line: &str) {
         let Ok(mut open) = self.open.lock() else { return };
         if open.1 > LIMIT {

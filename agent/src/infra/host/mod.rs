@@ -1,7 +1,7 @@
-//! Fleets on this host (standalone): one Envoy for each IR key, run and looked after.
+//! Fleets on this host (standalone): runs and supervises one Envoy for each IR key.
 //!
-//! Each Envoy is the child of a [`guard`], a process of its own, that holds out when the agent is killed. An agent that
-//! starts on the same state directory takes the running ones over; when none comes, the guard drains its Envoy and goes.
+//! Each Envoy is the child of a [`guard`], a separate process that survives when the agent is killed. An agent that
+//! starts on the same state directory adopts the running Envoys; if none starts, the guard drains its Envoy and exits.
 
 pub mod envoy_binary;
 mod fleet;
@@ -32,9 +32,9 @@ use self::lease::{Command, Lease};
 pub use self::proxy::Proxy;
 use crate::program::private_files::private_folder;
 
-/// The hidden subcommand under which our program is a guard.
+/// The hidden subcommand that runs this program as a guard.
 pub const GUARD_MODE: &str = "envoy-guard";
-/// The hidden subcommand under which our program becomes an Envoy that ends with its guard.
+/// The hidden subcommand that execs an Envoy which is killed when its guard exits.
 pub const EXEC_MODE: &str = "envoy-exec";
 
 /// Where and how Envoys run here.
@@ -46,22 +46,22 @@ pub struct HostConfig {
     pub envoy: EnvoyBinary,
     /// Our own program, to run guards with.
     pub guard_program: PathBuf,
-    /// How long an Envoy goes on without an agent.
+    /// How long an Envoy keeps running without an agent.
     pub grace: Duration,
 }
 
 /// The fleets that should run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Desired {
-    /// Every fleet whose Envoy can be described.
+    /// Every fleet whose Envoy could be planned.
     pub proxies: Vec<Proxy>,
-    /// Fleets that can't be described now (invalid is not absent): what runs of them is left as it is.
+    /// Fleets that can't be planned now (invalid is not absent): their running Envoys are left as they are.
     pub unknown: BTreeSet<String>,
-    /// Whether this is everything there is. While part of the input can't be read, nothing is taken down.
+    /// Whether all input was read. While part of it can't be read, no fleet is taken down.
     pub complete: bool,
 }
 
-/// What runs, by IR key.
+/// The running fleets, by IR key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HostStatus {
     /// The instances of each fleet.
@@ -78,7 +78,7 @@ pub struct Host {
 }
 
 impl Host {
-    /// Takes the state directory and starts to look after its Envoys. Nothing is started or stopped before the first
+    /// Locks the state directory and starts supervising its Envoys. Nothing is started or stopped before the first
     /// [`Host::apply`].
     ///
     /// # Errors
@@ -87,7 +87,7 @@ impl Host {
         let path = &config.state_dir;
         std::fs::create_dir_all(path)
             .with_context(|| format!("can't create the state directory {}", path.display()))?;
-        // What an EnvoyProxy says of a bootstrap may hold credentials, and Envoy's admin interface knows everything.
+        // An EnvoyProxy's bootstrap may hold credentials, and Envoy's admin interface exposes everything.
         private_folder(&path.join("fleets"))?;
         let lock = File::options().create(true).truncate(false).write(true).open(path.join("agent.lock"))?;
         lock.try_lock().map_err(|error| {
@@ -116,13 +116,13 @@ impl Host {
         });
     }
 
-    /// What runs, kept up to date.
+    /// A watch of the running fleets.
     #[must_use]
     pub fn status(&self) -> watch::Receiver<HostStatus> {
         self.status.clone()
     }
 
-    /// Leaves every Envoy to its guard and the next agent; returns when the state directory is free.
+    /// Leaves every Envoy running under its guard for the next agent; returns when the state directory is unlocked.
     pub async fn leave(self) {
         let Self { desired, status: _, stop, task } = self;
         drop((desired, stop));
@@ -137,12 +137,12 @@ impl Host {
     }
 }
 
-/// Whether the guard of an instance lives: it holds a lock for as long.
+/// Whether an instance's guard is alive, detected by the lock it holds while it runs.
 fn has_guard(dir: &InstanceDir) -> bool {
     File::open(dir.lock()).is_ok_and(|lock| matches!(lock.try_lock(), Err(TryLockError::WouldBlock)))
 }
 
-/// One fleet's task and what it is told.
+/// The channels to and from one fleet's task.
 struct FleetHandle {
     desired: watch::Sender<Option<Launch>>,
     status: watch::Receiver<FleetStatus>,
@@ -153,9 +153,9 @@ struct Reconciler {
     status: watch::Sender<HostStatus>,
     fleets: BTreeMap<String, FleetHandle>,
     tasks: JoinSet<String>,
-    /// Instances of an earlier agent that have not been looked at yet.
+    /// Whether instances left by an earlier agent still have to be cleaned up.
     strays: bool,
-    /// Whether nothing has been done yet.
+    /// Whether the first reconcile is still to come.
     begins: bool,
     changes: watch::Sender<()>,
 }
@@ -195,7 +195,7 @@ impl Reconciler {
                     if let Ok(key) = ended {
                         self.fleets.remove(&key);
                     }
-                    // A fleet may have come back while its last Envoy was on its way out.
+                    // A fleet may have become desired again while its last Envoy was stopping.
                     let latest = desired.borrow().clone();
                     if let Some(latest) = latest {
                         self.reconcile(&latest);
@@ -217,9 +217,9 @@ impl Reconciler {
         }
     }
 
-    /// The handle is gone and nobody said to stop: the Envoys are left to their guards, as after a kill.
+    /// The handle was dropped without a stop request: the Envoys are left to their guards, as after a kill.
     fn leave(mut self) {
-        // Before the fleets' handles go, which would tell these tasks to stop their Envoys.
+        // Abort before the fleet handles are dropped, which would make these tasks stop their Envoys.
         self.tasks.abort_all();
     }
 
@@ -246,8 +246,8 @@ impl Reconciler {
         }
     }
 
-    /// Holds what an earlier agent left behind as it is, unless it is certain that nobody asks for it: without a lease its
-    /// guard would stop it.
+    /// Adopts the Envoys of an earlier agent unchanged, unless they are certainly no longer desired: without a lease
+    /// their guards would stop them.
     fn take_over(&mut self, desired: &Desired) {
         if !std::mem::take(&mut self.begins) {
             return;
@@ -305,7 +305,7 @@ impl Reconciler {
 
 /// Stops Envoys that an earlier agent left behind and that belong to no fleet of `keep`.
 ///
-/// Those of a fleet in `keep` with another launch than now are stopped too, by their guards: no agent holds them.
+/// Envoys of a fleet in `keep` with an outdated launch are stopped too, by their guards, since no agent leases them.
 async fn stop_strays(state_dir: &std::path::Path, keep: &BTreeSet<String>) {
     for dir in InstanceDir::all(state_dir) {
         let key = std::fs::read(dir.launch())

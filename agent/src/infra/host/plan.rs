@@ -10,12 +10,12 @@ use gateway_shared::ir::infra::ProxyInfra;
 
 use super::proxy::Proxy;
 
-/// The socket of the xDS server in the state directory. Envoys know it by its path from where they work,
-/// `STATE/fleets/KEY/ID`: the name of a socket has room for 107 bytes only.
+/// The xDS server's socket in the state directory. Envoys use a path relative to their working directory,
+/// `STATE/fleets/KEY/ID`, because a socket path is limited to 107 bytes.
 pub const XDS_SOCKET: &str = "sockets/xds.sock";
 
-/// The Envoy that `fleet` asks for, whose xDS server listens at `xds`. What this host can't do for it yet is said in
-/// words beside it. Without an address the server has the socket of the state directory.
+/// Plans the Envoy for `fleet`, with its xDS server at `xds`, or on the state directory's socket if `None`. Also
+/// returns messages about settings that could not be applied.
 #[must_use]
 pub fn plan(fleet: &ProxyInfra, xds: Option<SocketAddr>, drain_timeout: Duration) -> (Proxy, Vec<String>) {
     let nothing = EnvoyProxySpec::default();
@@ -54,7 +54,7 @@ pub fn plan(fleet: &ProxyInfra, xds: Option<SocketAddr>, drain_timeout: Duration
     (proxy, left_out)
 }
 
-/// An address a server that listens at `address` can be reached at from this host.
+/// The IP address at which this host reaches a server that listens on `address`.
 fn reachable(address: SocketAddr) -> String {
     match address {
         SocketAddr::V4(address) if address.ip().is_unspecified() => "127.0.0.1".to_owned(),

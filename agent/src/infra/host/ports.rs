@@ -1,4 +1,4 @@
-//! The ports of this host: two Envoys that listen on one would share its connections, and each would know half of the routes.
+//! Port ownership on this host: two Envoys on one port would share its connections, each with only half of the routes.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -21,24 +21,25 @@ const FILE: &str = "ports.json";
 /// A port, such as `tcp/8080`.
 type Port = String;
 
-/// Which fleet has which port.
+/// Which fleet owns which port.
 #[derive(Clone, Debug, Default)]
 pub struct Ports {
     owners: BTreeMap<Port, Arc<str>>,
-    /// Where that is written, for the agent that comes next.
+    /// Where the owners are persisted for the next agent.
     state_dir: PathBuf,
 }
 
 impl Ports {
-    /// As an earlier agent with this state directory left them.
+    /// Loads the owners that an earlier agent saved in this state directory.
     #[must_use]
     pub fn read(state_dir: PathBuf) -> Self {
         let text = std::fs::read(state_dir.join(FILE)).unwrap_or_default();
         Self { owners: serde_json::from_slice(&text).unwrap_or_default(), state_dir }
     }
 
-    /// Takes out of `snapshots` the listeners whose port another fleet has. One that has a port keeps it while it asks for
-    /// it; among new ones the first in order gets it. `keeps` tells of fleets that nothing is said about.
+    /// Removes from `snapshots` the listeners whose port another fleet owns. A fleet keeps a port as long as it uses
+    /// it; a free port goes to the first fleet in key order. `keeps` decides whether a fleet without a snapshot keeps
+    /// its ports.
     pub fn share_out(&mut self, snapshots: &mut BTreeMap<Arc<str>, Snapshot>, keeps: impl Fn(&str) -> bool) {
         let asked: BTreeMap<Arc<str>, Vec<(Arc<str>, Port)>> =
             snapshots.iter().map(|(key, snapshot)| (Arc::clone(key), ports(&snapshot.table))).collect();
@@ -68,7 +69,7 @@ impl Ports {
     }
 }
 
-/// Leaves the listener `name` out, and says why.
+/// Removes the listener `name` from the snapshot and records the problem.
 fn withhold(snapshot: &mut Snapshot, name: &Arc<str>, port: &str, owner: &str) {
     Arc::make_mut(&mut snapshot.table).of_mut(ResourceType::Listener).remove(name);
     let message = format!(
@@ -85,7 +86,7 @@ fn ports(table: &Table) -> Vec<(Arc<str>, Port)> {
     listeners.filter_map(|resource| Some((Arc::clone(&resource.name), port(resource)?))).collect()
 }
 
-/// The port of a listener; none where the system chooses it.
+/// The port of a listener; `None` if the OS chooses it.
 fn port(resource: &Resource) -> Option<Port> {
     let Address::SocketAddress(socket) = Listener::decode(resource.body.as_ref()).ok()?.address?.address? else {
         return None;

@@ -7,7 +7,7 @@ use gateway_shared::infra::bootstrap::{Options, bootstrap, to_yaml};
 use super::envoy_binary::EnvoyBinary;
 use super::launch::Launch;
 
-/// What a fleet needs of this host.
+/// The settings of a fleet's Envoy on this host.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Proxy {
     /// The fleet's IR key; Envoy's `node.cluster`.
@@ -29,7 +29,7 @@ pub struct Proxy {
 }
 
 impl Proxy {
-    /// How to run it with this Envoy.
+    /// The launch parameters for running it with the binary `envoy`.
     #[must_use]
     pub fn launch(&self, envoy: &EnvoyBinary, grace: Duration) -> Launch {
         let Self {
@@ -76,7 +76,7 @@ impl Proxy {
     }
 }
 
-/// Envoy's node id: the fleet's key, as a name.
+/// Envoy's node id, derived from the fleet's IR key.
 fn node_id(ir_key: &str) -> String {
     format!("envoy-{}", ir_key.replace('/', "-"))
 }

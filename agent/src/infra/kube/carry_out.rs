@@ -1,4 +1,4 @@
-//! Doing what was decided about one fleet, step by step, for as long as we lead.
+//! Executes the actions decided for one fleet, in order, while this replica is the leader.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -18,23 +18,23 @@ use super::metrics::InfraMetrics;
 use super::owner::{self, Verdict};
 use super::{replicas, words};
 
-/// Who holds the number of replicas while it passes from us to whoever scales the fleet.
+/// The field manager that holds `spec.replicas` while ownership passes from us to an external scaler.
 const HAND_OVER_MANAGER: &str = "envoy-gateway-replicas";
-/// How long the API server may take to answer.
+/// The timeout for one action's API requests.
 const ANSWER_LIMIT: Duration = Duration::from_secs(30);
 
-/// What was done to a fleet.
+/// The result of executing a fleet's actions.
 #[derive(Debug)]
 pub(super) struct Report {
     /// Its IR key.
     pub(super) fleet: Arc<str>,
-    /// Steps that went well.
+    /// The steps that succeeded.
     pub(super) done: Vec<Done>,
-    /// Why the rest was not done.
+    /// The error that stopped the remaining steps.
     pub(super) failure: Option<String>,
 }
 
-/// One step that went well.
+/// One successful step.
 #[derive(Debug)]
 pub(super) enum Done {
     /// An object was applied.
@@ -43,36 +43,36 @@ pub(super) enum Done {
         id: Id,
         /// The hash of what was rendered.
         hash: u64,
-        /// Why.
+        /// Why it was applied.
         why: Why,
-        /// What it is now.
+        /// The object as the API server returned it.
         existing: Box<Existing>,
     },
-    /// The fleet was found to be none of our business.
+    /// The fleet turned out not to be ours.
     LeftAlone,
-    /// An object was deleted, or is being so.
+    /// An object was deleted, or its deletion has begun.
     Deleted {
         /// Its name.
         id: Id,
-        /// Its identity.
+        /// Its uid.
         uid: Box<str>,
     },
 }
 
-/// What it takes to do what was decided.
+/// The dependencies for executing actions.
 #[derive(Clone)]
 pub(super) struct Context {
     /// The API server.
     pub(super) client: Client,
-    /// What is ours to serve.
+    /// Which GatewayClasses and namespaces we manage.
     pub(super) scope: Arc<owner::Scope>,
-    /// Whether we lead.
+    /// Whether this replica is the leader.
     pub(super) leads: watch::Receiver<bool>,
-    /// What is counted.
+    /// The apply and delete metrics.
     pub(super) metrics: InfraMetrics,
 }
 
-/// Does all of `actions`, or as many as can be done.
+/// Executes `actions` in order, until one fails.
 pub(super) async fn carry_out(mut context: Context, fleet: Arc<str>, actions: Vec<Action>) -> Report {
     let work = context.clone();
     let mut done = Vec::new();
@@ -85,7 +85,7 @@ pub(super) async fn carry_out(mut context: Context, fleet: Arc<str>, actions: Ve
         };
         let step = tokio::select! {
             biased;
-            // A request that is on its way is given up: another leader may be at work already.
+            // Cancel the request in flight: another leader may already be at work.
             () = lost(&mut context.leads) => Err("another replica leads now".to_owned()),
             step = step => step,
         };
@@ -107,7 +107,7 @@ pub(super) async fn carry_out(mut context: Context, fleet: Arc<str>, actions: Ve
     Report { fleet, done, failure }
 }
 
-/// Ends when we no longer lead.
+/// Resolves when leadership is lost.
 async fn lost(leads: &mut watch::Receiver<bool>) {
     if leads.wait_for(|leads| !leads).await.is_err() {
         std::future::pending().await
@@ -179,7 +179,7 @@ async fn apply_object(client: &Client, fleet: &str, apply: Apply) -> Result<Done
     Ok(Done::Applied { id, hash, why, existing: Box::new(existing) })
 }
 
-/// What is applied, in another manager's name, to hand over the number of replicas.
+/// A patch with only `spec.replicas`, applied under another field manager to hand that field over.
 fn replicas_alone(id: &Id, replicas: i64) -> Value {
     json!({
         "apiVersion": "apps/v1",
@@ -204,7 +204,7 @@ pub(super) async fn delete(api: &Api<DynamicObject>, id: &Id, uid: &str) -> Resu
     let preconditions = Preconditions { uid: Some(uid.to_owned()), resource_version: None };
     match api.delete(&id.name, &DeleteParams::background().preconditions(preconditions)).await {
         Ok(_) => Ok(()),
-        // Gone, or another one stands in its place.
+        // Already deleted, or replaced by an object with another uid.
         Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(()),
         Err(error) => Err(words::refused(id, "deleted", &error)),
     }

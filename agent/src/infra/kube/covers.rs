@@ -1,22 +1,23 @@
-//! Whether a live object says what was rendered. It may say more: defaults, and what others add.
+//! Checks that a live object contains everything that was rendered. It may have more: defaults, and fields set by
+//! others.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
-/// Where a live object differs from what was rendered, and what it says there instead.
+/// The field paths at which a live object differs from the rendered one, with their live values.
 pub(super) type Mismatches = BTreeMap<String, String>;
 
-/// Fields by which items of lists are told apart, most telling first.
+/// The merge keys that identify list items, most specific first.
 const KEYS: [&str; 6] = ["mountPath", "containerPort", "port", "name", "uid", "topologyKey"];
 
-/// Every field of `rendered` that `live` doesn't have as it is there.
+/// Every field of `rendered` that is missing or different in `live`.
 pub(super) fn mismatches(rendered: &Value, live: &Value) -> Mismatches {
     let mut found = Mismatches::new();
     if let (Value::Object(rendered), Value::Object(live)) = (rendered, live) {
         for (name, value) in rendered {
             match name.as_str() {
-                // What is not compared: the API server leaves it out of lists, or it names the object.
+                // Not compared: the API server omits these from lists, or they identify the object.
                 "apiVersion" | "kind" | "status" => {}
                 "metadata" => metadata(value, live.get(name).unwrap_or(&Value::Null), &mut found),
                 _ => compare(name, value, live.get(name), &mut found),
@@ -36,7 +37,7 @@ fn metadata(rendered: &Value, live: &Value, found: &mut Mismatches) {
 
 fn compare(path: &str, rendered: &Value, live: Option<&Value>, found: &mut Mismatches) {
     match (rendered, live) {
-        // The API server drops what is empty.
+        // The API server drops empty values.
         (rendered, None | Some(Value::Null)) if is_empty(rendered) => {}
         (Value::Null, _) => {}
         (Value::Object(rendered), Some(Value::Object(live))) => {
@@ -81,7 +82,7 @@ fn is_empty(value: &Value) -> bool {
     }
 }
 
-/// Whether the labels a selector asks for are all there.
+/// Whether `labels` has all of the selector's `matchLabels`. A selector with `matchExpressions` never matches.
 pub(super) fn selector_matches(selector: &Value, labels: &Value) -> bool {
     let none = Map::new();
     let asked = selector.get("matchLabels").and_then(Value::as_object).unwrap_or(&none);

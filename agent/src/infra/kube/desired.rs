@@ -1,4 +1,4 @@
-//! What the cluster is to have of one fleet: its rendered objects with their owner, or what is there already.
+//! The desired state of one fleet: its rendered objects with their owner reference, or the existing objects unchanged.
 
 use std::sync::Arc;
 
@@ -15,37 +15,37 @@ use super::existing::fleet_of_content;
 use super::kinds::Id;
 use super::replicas;
 
-/// What the cluster is to have of one fleet.
+/// The desired state of one fleet.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Wanted {
     /// These objects and no others, in the order they are applied.
     Objects(Arc<[Rendered]>),
-    /// What is there already: the fleet can't be made, has nothing to serve, or its Gateway isn't accepted (design §6
-    /// rules 3 and 25). With words where nobody else says why.
+    /// Keep the existing objects: the fleet can't be rendered, has nothing to serve, or its Gateway isn't accepted
+    /// (design §6 rules 3 and 25). Holds the reason if it isn't reported elsewhere.
     Keep(Option<String>),
 }
 
-/// One object that is to be.
+/// One desired object.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Rendered {
     /// Its name.
     pub(super) id: Id,
-    /// All of it, its owner too.
+    /// The whole object, including its owner reference.
     pub(super) content: Arc<Value>,
-    /// A hash of that.
+    /// A hash of `content`.
     pub(super) hash: u64,
 }
 
-/// What the objects of a fleet are made from, beside its InfraIR.
+/// The inputs for rendering a fleet, other than its InfraIR.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Surroundings {
-    /// What rendering needs to know.
+    /// The render settings.
     pub(super) settings: Settings,
     /// Whether fleets run in the namespaces of their Gateways.
     pub(super) gateway_namespace_mode: bool,
 }
 
-/// What the cluster is to have of `fleet`.
+/// Computes the desired state of `fleet`.
 pub(super) fn wanted(fleet: &Fleet, class: Option<&ClassDecision>, surroundings: &Surroundings) -> Wanted {
     if fleet.stays_as_it_is() {
         return Wanted::Keep(None);
@@ -75,7 +75,7 @@ pub(super) fn wanted(fleet: &Fleet, class: Option<&ClassDecision>, surroundings:
     }
 }
 
-/// Adds what rendering can't know.
+/// Adds the owner reference and the replicas annotation to rendered objects, and hashes them.
 fn finish(objects: Vec<InfraObject>, owner: &Value, fleet: &Fleet) -> Wanted {
     let mut rendered = Vec::new();
     for mut object in objects {
@@ -103,7 +103,8 @@ fn finish(objects: Vec<InfraObject>, owner: &Value, fleet: &Fleet) -> Wanted {
     Wanted::Objects(rendered.into())
 }
 
-/// The owner reference of the fleet's objects: its Gateway where they are in its namespace, else its class.
+/// The owner reference of the fleet's objects: its Gateway if they are in the Gateway's namespace, else its
+/// GatewayClass.
 fn owner(proxy: &ProxyInfra, fleet: &Fleet, class: Option<&ClassDecision>) -> Option<Value> {
     let said = proxy.metadata.as_ref()?.owner_reference.as_ref()?;
     let uid = if said.kind == "Gateway" {

@@ -1,4 +1,4 @@
-//! What has to be done to one fleet: what is wanted against what is there. Pure: it decides, and does nothing.
+//! Diffs one fleet's desired objects against the live ones and returns the actions to take. Pure: no IO.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,19 +13,19 @@ use super::existing::{Existing, Facts, Store};
 use super::kinds::Id;
 use super::replicas;
 
-/// How long a workload that another one replaces is kept while the other has no pod that can serve.
+/// How long a replaced workload is kept while its replacement has no available pod.
 pub(super) const RETIREMENT: Duration = Duration::from_mins(1);
-/// How long after it was put right an object is put right again, when somebody changes it anew; twice as long each time.
+/// The base delay before repairing an object that has drifted again; it doubles with each repair.
 const DRIFT_PAUSE: Duration = Duration::from_millis(200);
-/// The longest of these pauses.
+/// The maximum delay between repairs.
 const DRIFT_LIMIT: Duration = Duration::from_mins(1);
-/// After so many times in a row somebody is said to work against us.
+/// After this many consecutive repairs, a conflict with another writer is reported.
 const FIGHT: u32 = 5;
 
-/// One thing to do.
+/// One action on a fleet.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Action {
-    /// Make sure that nobody asks for the fleet any more, and do nothing else when somebody does.
+    /// Confirm with the API server that the fleet is no longer needed; otherwise skip the remaining actions.
     Confirm {
         /// Whether we served it before.
         known: bool,
@@ -36,7 +36,7 @@ pub(super) enum Action {
     Delete {
         /// Its name.
         id: Id,
-        /// Its identity.
+        /// Its uid.
         uid: Box<str>,
     },
 }
@@ -46,57 +46,57 @@ pub(super) enum Action {
 pub(super) struct Apply {
     /// Its name.
     pub(super) id: Id,
-    /// What is applied.
+    /// The object to apply.
     pub(super) content: Arc<Value>,
     /// A hash of what was rendered.
     pub(super) hash: u64,
-    /// Why.
+    /// Why it is applied.
     pub(super) why: Why,
-    /// The uid of the object in its place that has to go first, since what differs can't be changed.
+    /// The uid of an existing object that has to be deleted first, because an immutable field differs.
     pub(super) instead_of: Option<Box<str>>,
-    /// Whether it is a Deployment that doesn't say how many replicas it has: then somebody else does.
+    /// Whether it is a Deployment without `spec.replicas`, which leaves scaling to another controller.
     pub(super) leaves_replicas_open: bool,
 }
 
 /// Why an object is applied.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Why {
-    /// The watch doesn't show it. It may be there all the same, made by somebody else.
+    /// The watch doesn't show it. It may still exist, created by someone else.
     Missing,
-    /// It was not applied by us since we lead, or not as it is rendered now.
+    /// We haven't applied it since becoming leader, or its rendered content has changed.
     Changed,
-    /// Somebody changed it: these fields.
+    /// These fields were changed externally.
     Drifted(Mismatches),
 }
 
-/// What is remembered of an object that was applied.
+/// The record of an object's last apply.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Applied {
     /// The uid it has.
     pub(super) uid: Box<str>,
     /// A hash of what was rendered.
     pub(super) hash: u64,
-    /// Where the API server writes things in another way than they were rendered: no reason to apply again.
+    /// Fields the API server normalized to a different value than rendered; they don't count as drift.
     pub(super) rewritten: Mismatches,
-    /// How often in a row it was put right.
+    /// The number of consecutive drift repairs.
     pub(super) repairs: u32,
     /// When it was applied.
     pub(super) at: Instant,
 }
 
-/// Everything a decision about one fleet is made from.
+/// The inputs for the decision about one fleet.
 pub(super) struct Situation<'a> {
     /// Its IR key.
     pub(super) fleet: &'a str,
-    /// What is wanted of it.
+    /// Its desired state.
     pub(super) wanted: &'a Wanted,
-    /// What there is.
+    /// The live objects.
     pub(super) store: &'a Store,
-    /// What was applied.
+    /// The last apply of each of its objects.
     pub(super) applied: &'a BTreeMap<Id, Applied>,
-    /// Which fleet wants which object, of all fleets.
+    /// The fleet that claims each object name, across all fleets.
     pub(super) claims: &'a BTreeMap<Id, Arc<str>>,
-    /// Whether anything may be deleted: not before everything was read once.
+    /// Whether deletes are allowed: only after all input was read once.
     pub(super) complete: bool,
     /// The time.
     pub(super) now: Instant,
@@ -105,11 +105,11 @@ pub(super) struct Situation<'a> {
 /// What has to be done to a fleet.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Decision {
-    /// In this order.
+    /// The actions, in order.
     pub(super) actions: Vec<Action>,
-    /// What stands in the way of the rest.
+    /// The problem that blocks further actions.
     pub(super) problem: Option<String>,
-    /// When to decide again although nothing changes.
+    /// When to requeue the fleet even if nothing changes.
     pub(super) again_at: Option<Instant>,
 }
 
@@ -122,7 +122,7 @@ pub(super) fn decide(situation: &Situation<'_>) -> Decision {
             for object in rendered.iter() {
                 apply(situation, object, &mut decision);
             }
-            // What takes the place of something else has to be there first.
+            // Delete old objects only once their replacements can be applied.
             if decision.problem.is_none() && situation.complete {
                 retire(situation, rendered, &mut decision);
             }
@@ -131,8 +131,8 @@ pub(super) fn decide(situation: &Situation<'_>) -> Decision {
     decision
 }
 
-/// What has to be done to a fleet that nobody asks for any more: all of it goes, what clients see first.
-/// What has a name that another fleet waits for goes with the rest, for the other makes its own.
+/// The actions for a fleet that is no longer desired: delete all its objects, client-facing ones first. Objects whose
+/// names another fleet is waiting for are deleted too, since that fleet creates its own.
 pub(super) fn tear_down(fleet: &str, store: &Store) -> Vec<Action> {
     store
         .of_fleet(fleet)
@@ -161,7 +161,7 @@ fn apply(situation: &Situation<'_>, object: &Rendered, decision: &mut Decision) 
     if existing.fleet.as_deref() != Some(situation.fleet) {
         return problem(decision, foreign(id, existing.fleet.as_deref()));
     }
-    // When it is gone, the watch says so.
+    // The watch reports when the deletion is complete.
     if existing.deleting {
         return;
     }
@@ -182,7 +182,7 @@ fn leaves_replicas_open(object: &Rendered) -> bool {
     object.id.kind == InfraKind::Deployment && object.content.pointer("/spec/replicas").is_none()
 }
 
-/// Why an object that is there has to be applied; `None` when it hasn't.
+/// Why an existing object has to be applied; `None` if it doesn't.
 fn reason(situation: &Situation<'_>, object: &Rendered, existing: &Existing, decision: &mut Decision) -> Option<Why> {
     let Some(applied) = situation.applied.get(&object.id).filter(|applied| applied.uid == existing.uid) else {
         return Some(Why::Changed);
@@ -220,7 +220,7 @@ fn reason(situation: &Situation<'_>, object: &Rendered, existing: &Existing, dec
     Some(Why::Drifted(drift))
 }
 
-/// How often in a row an object was put right, when it is again at `now`.
+/// The number of consecutive drift repairs, counting an apply at `now`.
 pub(super) fn repairs(before: Option<&Applied>, why: &Why, now: Instant) -> u32 {
     match (before, why) {
         (Some(applied), Why::Drifted(_)) if now.duration_since(applied.at) < DRIFT_LIMIT.saturating_mul(2) => {
@@ -230,8 +230,8 @@ pub(super) fn repairs(before: Option<&Applied>, why: &Why, now: Instant) -> u32 
     }
 }
 
-/// A workload's selector can't be changed: the one that is there is kept where it finds the new pods too, else the
-/// workload is made anew.
+/// A workload's selector is immutable: keeps the live selector if it also matches the new pods, else has the workload
+/// recreated.
 fn with_selector(id: &Id, content: &Arc<Value>, existing: &Existing, live: &Value) -> (Arc<Value>, Option<Box<str>>) {
     let same = || (Arc::clone(content), None);
     if !is_workload(id.kind) {
@@ -254,8 +254,8 @@ fn with_selector(id: &Id, content: &Arc<Value>, existing: &Existing, live: &Valu
     (Arc::new(content), None)
 }
 
-/// Deletes what the fleet no longer has. A workload that another one replaces stays until that serves, and so does what
-/// its pods start from and are reached by.
+/// Deletes objects that are no longer rendered. A replaced workload stays until its replacement is available, as do the
+/// ServiceAccounts, ConfigMaps and Services its pods need.
 fn retire(situation: &Situation<'_>, rendered: &[Rendered], decision: &mut Decision) {
     let retired = || {
         let of_fleet = situation.store.of_fleet(situation.fleet);
@@ -272,7 +272,7 @@ fn retire(situation: &Situation<'_>, rendered: &[Rendered], decision: &mut Decis
     }
 }
 
-/// Until when the workload that another one replaces stays, while the other can't serve yet.
+/// The deadline for keeping a replaced workload while its replacement is not yet available.
 fn replaced_until(situation: &Situation<'_>, rendered: &[Rendered]) -> Option<Instant> {
     let newer = rendered.iter().find(|object| is_workload(object.id.kind))?;
     let serves = situation.store.get(&newer.id).is_some_and(|existing| match existing.facts {
@@ -284,12 +284,12 @@ fn replaced_until(situation: &Situation<'_>, rendered: &[Rendered]) -> Option<In
     if serves {
         return None;
     }
-    // Not applied yet: then it is soon.
+    // If it isn't applied yet, it is about to be.
     let since = situation.applied.get(&newer.id).map_or(situation.now, |applied| applied.at);
     since.checked_add(RETIREMENT).filter(|until| *until > situation.now)
 }
 
-/// Whether the pods of a workload start from objects of this kind, or are reached by them.
+/// Whether a workload's pods need objects of this kind to start or to be reached.
 const fn pods_need(kind: InfraKind) -> bool {
     matches!(kind, InfraKind::ServiceAccount | InfraKind::ConfigMap | InfraKind::Service)
 }
@@ -298,7 +298,7 @@ const fn is_workload(kind: InfraKind) -> bool {
     matches!(kind, InfraKind::Deployment | InfraKind::DaemonSet)
 }
 
-/// The words for an object that is in the way.
+/// The message for an existing object that has the desired name but doesn't belong to the fleet.
 pub(super) fn foreign(id: &Id, fleet: Option<&str>) -> String {
     let whose = fleet.map_or_else(|| "was not made by this gateway".to_owned(), |fleet| format!("belongs to {fleet}"));
     format!(

@@ -1,4 +1,4 @@
-//! The objects of fleets as the cluster has them, cut down to what is compared and told.
+//! The cache of fleets' live objects, reduced to the fields that are diffed or reported in status.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,56 +11,57 @@ use serde_json::{Map, Value, json};
 
 use super::kinds::Id;
 
-/// Who applies a fleet's objects: the name Envoy Gateway uses, so that either may go on with what the other made.
+/// The field manager for fleet objects. It is the same as Envoy Gateway's, so either can take over the other's objects.
 pub(super) const FIELD_MANAGER: &str = "envoy-gateway";
 
-/// One object as the cluster has it.
+/// One live object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Existing {
-    /// Its identity across time.
+    /// Its uid.
     pub(super) uid: Box<str>,
-    /// Its version; newer ones are greater.
+    /// Its `resourceVersion`; newer ones are greater.
     pub(super) version: u64,
     /// The IR key of the fleet its labels name.
     pub(super) fleet: Option<Arc<str>>,
     /// Whether it is being deleted.
     pub(super) deleting: bool,
-    /// What can be compared with what was rendered, as JSON: as text it takes a tenth of the memory.
+    /// The fields to diff against the rendered object, as JSON text, which takes a tenth of the memory of a parsed
+    /// value.
     document: Box<str>,
-    /// What is told of it.
+    /// The data that status needs from it.
     pub(super) facts: Facts,
 }
 
-/// What is told of an object.
+/// The data that status needs from an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Facts {
     /// Nothing.
     Nothing,
-    /// Where a Service is reached.
+    /// A Service's addresses.
     Service(ServiceFacts),
-    /// How many pods there are.
+    /// A workload's pod counts.
     Workload(LiveWorkload),
 }
 
-/// Where a Service is reached.
+/// A Service's addresses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ServiceFacts {
     /// Its type.
     pub(super) r#type: Box<str>,
-    /// Addresses inside of the cluster.
+    /// Its `spec.clusterIPs`.
     pub(super) cluster_ips: Vec<String>,
-    /// Addresses somebody else routes to the nodes.
+    /// Its `spec.externalIPs`.
     pub(super) external_ips: Vec<String>,
-    /// The IP families it speaks.
+    /// Its `spec.ipFamilies`.
     pub(super) families: Vec<String>,
     /// Whether only nodes with a ready pod take its traffic.
     pub(super) local: bool,
-    /// What its balancer is reached at, addresses first.
+    /// Its load balancer addresses, IPs before hostnames.
     pub(super) ingress: Vec<LiveAddress>,
 }
 
-/// The IR key of the fleet these labels name. Labels that name a Gateway win: those of its class could have been added
-/// by whoever wrote the Gateway.
+/// The IR key of the fleet these labels name. The owning-Gateway labels take precedence, because the Gateway's author
+/// could have added the owning-GatewayClass label.
 pub(super) fn fleet_of(label: impl Fn(&str) -> Option<String>) -> Option<Arc<str>> {
     match (label(OWNING_GATEWAY_NAMESPACE), label(OWNING_GATEWAY_NAME)) {
         (Some(namespace), Some(name)) => Some(format!("{namespace}/{name}").into()),
@@ -74,7 +75,7 @@ pub(super) fn fleet_of_content(content: &Value) -> Option<Arc<str>> {
 }
 
 impl Existing {
-    /// Cuts down what the API server sent. `None` when it has no name.
+    /// Reduces an object from the API server to the fields we need. `None` when it has no name.
     pub(super) fn read(kind: InfraKind, object: DynamicObject) -> Option<(Id, Self)> {
         let DynamicObject { types: _, metadata, data } = object;
         let id = Id {
@@ -110,14 +111,14 @@ impl Existing {
         Some((id, existing))
     }
 
-    /// What can be compared with what was rendered.
+    /// The fields to diff against the rendered object.
     pub(super) fn document(&self) -> Value {
         serde_json::from_str(&self.document).unwrap_or_default()
     }
 }
 
-/// Whether an object that the watch doesn't show was made by us all the same: somebody took our labels off it, or it is
-/// newer than the watch. Objects of other fleets and of anybody else are not.
+/// Whether we created an object that the watch doesn't show: our labels were removed, or the watch hasn't caught up
+/// yet. False for objects of other fleets and other controllers.
 pub(super) fn made_for(object: &DynamicObject, fleet: &str) -> bool {
     let labels = object.metadata.labels.as_ref();
     let label = |name: &str| labels.and_then(|labels| labels.get(name)).cloned();
@@ -196,7 +197,7 @@ impl Store {
         self.objects.get(id)
     }
 
-    /// Whatever names `fleet` in its labels, in the order it was applied.
+    /// The objects labelled as belonging to `fleet`, in apply order.
     pub(super) fn of_fleet(&self, fleet: &str) -> impl DoubleEndedIterator<Item = (&Id, &Existing)> {
         self.by_fleet
             .get(fleet)
@@ -215,7 +216,7 @@ impl Store {
         self.objects.keys()
     }
 
-    /// Takes an object over, unless a newer version of it is known. Gives the fleets that it concerns.
+    /// Stores an object, unless a newer version is already cached. Returns the affected fleets.
     pub(super) fn set(&mut self, id: Id, existing: Existing) -> Vec<Arc<str>> {
         if self.objects.get(&id).is_some_and(|old| old.uid == existing.uid && old.version > existing.version) {
             return Vec::new();
@@ -229,7 +230,7 @@ impl Store {
         concerned
     }
 
-    /// Forgets an object, or only that one of its name with this uid. Gives the fleets that it concerns.
+    /// Removes an object; with `uid`, only if its uid matches. Returns the affected fleets.
     pub(super) fn remove(&mut self, id: &Id, uid: Option<&str>) -> Vec<Arc<str>> {
         if uid.is_some_and(|uid| self.objects.get(id).is_some_and(|existing| &*existing.uid != uid)) {
             return Vec::new();

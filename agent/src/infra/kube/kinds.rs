@@ -1,4 +1,4 @@
-//! How the kinds of a fleet's objects are called in the API, and what names one of them.
+//! The API kinds of a fleet's objects, and object identifiers.
 
 use std::fmt;
 use std::sync::Arc;
@@ -17,10 +17,10 @@ pub(super) const KINDS: [InfraKind; 7] = [
     InfraKind::PodDisruptionBudget,
 ];
 
-/// What names one object.
+/// The kind, namespace and name of one object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Id {
-    /// What it is.
+    /// Its kind.
     pub(super) kind: InfraKind,
     /// Its namespace.
     pub(super) namespace: Arc<str>,
@@ -29,7 +29,7 @@ pub(super) struct Id {
 }
 
 impl Id {
-    /// The name of an object that is to be applied.
+    /// The identifier of a rendered object.
     pub(super) fn of(object: &InfraObject) -> Self {
         let InfraObject { kind, namespace, name, content: _ } = object;
         Self { kind: *kind, namespace: namespace.as_str().into(), name: name.as_str().into() }
@@ -42,7 +42,7 @@ impl fmt::Display for Id {
     }
 }
 
-/// The word for a kind.
+/// The Kubernetes name of a kind.
 pub(super) const fn word(kind: InfraKind) -> &'static str {
     match kind {
         InfraKind::ServiceAccount => "ServiceAccount",
@@ -55,7 +55,7 @@ pub(super) const fn word(kind: InfraKind) -> &'static str {
     }
 }
 
-/// Where the API server serves a kind.
+/// The API resource of a kind.
 pub(super) fn resource(kind: InfraKind) -> ApiResource {
     let (group, version) = match kind {
         InfraKind::ServiceAccount | InfraKind::ConfigMap | InfraKind::Service => ("", "v1"),

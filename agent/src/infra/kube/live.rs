@@ -1,4 +1,4 @@
-//! What is told of fleets that run: where they are reached, and how many pods serve.
+//! The live status of fleets: their addresses and pod counts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +18,7 @@ pub(super) struct Nodes {
     pub(super) endpoints: BTreeMap<(String, String), Endpoints>,
 }
 
-/// What is told of one fleet. `names` says whether an object is one the fleet is to have.
+/// The live status of one fleet. `names` returns whether an object is one of the fleet's desired objects.
 pub(super) fn fleet(key: &str, names: impl Fn(&Id) -> bool, store: &Store, nodes: &Nodes) -> LiveFleet {
     let mut live = LiveFleet::default();
     let mut chosen = (false, false);
@@ -39,7 +39,7 @@ pub(super) fn fleet(key: &str, names: impl Fn(&Id) -> bool, store: &Store, nodes
     live
 }
 
-/// Where a Service is reached, as Envoy Gateway decides it.
+/// A Service's addresses, chosen as Envoy Gateway does.
 fn service(id: &Id, facts: &ServiceFacts, nodes: &Nodes) -> LiveService {
     let ServiceFacts { r#type, cluster_ips, external_ips, families, local, ingress } = facts;
     let ips = |ips: &[String]| ips.iter().cloned().map(LiveAddress::Ip).collect();
@@ -68,7 +68,7 @@ fn node_addresses(id: &Id, families: &[String], local: bool, nodes: &Nodes) -> V
     v4.chain(v6).cloned().map(LiveAddress::Ip).collect()
 }
 
-/// Whether any Service is reached by the addresses of nodes.
+/// Whether any Service is a NodePort Service, which needs node addresses.
 pub(super) fn needs_nodes(store: &Store) -> bool {
     store.ids().filter(|id| id.kind == InfraKind::Service).any(|id| {
         store.get(id).is_some_and(|existing| match &existing.facts {

@@ -1,4 +1,4 @@
-//! What is counted of the work on fleets, under Envoy Gateway's names.
+//! Metrics for applying and deleting fleet objects, under Envoy Gateway's names.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use prometheus_client::registry::Registry;
 
 use super::kinds::{Id, word};
 
-/// One object.
+/// The metric labels of one object.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct Object {
     kind: &'static str,
@@ -18,7 +18,7 @@ struct Object {
     name: String,
 }
 
-/// One object and how it went.
+/// The metric labels of one object and an operation's result.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct Outcome {
     kind: &'static str,
@@ -27,7 +27,7 @@ struct Outcome {
     status: &'static str,
 }
 
-/// What is counted of the work on fleets. Clones count together.
+/// Metrics for applying and deleting fleet objects. Clones share the same metrics.
 #[derive(Clone, Debug)]
 pub(super) struct InfraMetrics {
     applied: Family<Outcome, Counter>,
@@ -37,7 +37,7 @@ pub(super) struct InfraMetrics {
 }
 
 impl InfraMetrics {
-    /// Counts, shown by `registry`.
+    /// Creates the metrics and registers them in `registry`.
     pub(super) fn new(registry: &mut Registry) -> Self {
         let buckets = || Histogram::new([0.001, 0.01, 0.1, 1.0, 5.0, 10.0]);
         let metrics = Self {
@@ -61,7 +61,7 @@ impl InfraMetrics {
         metrics
     }
 
-    /// An object was applied, or not.
+    /// Records an attempt to apply an object.
     pub(super) fn applied(&self, id: &Id, took: Duration, well: bool) {
         self.applied.get_or_create(&outcome(id, well)).inc();
         if well {
@@ -69,7 +69,7 @@ impl InfraMetrics {
         }
     }
 
-    /// An object was deleted, or not.
+    /// Records an attempt to delete an object.
     pub(super) fn deleted(&self, id: &Id, took: Duration, well: bool) {
         self.deleted.get_or_create(&outcome(id, well)).inc();
         if well {

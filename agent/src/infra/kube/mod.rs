@@ -1,7 +1,7 @@
-//! Fleets in a cluster: renders what a translation asks for, and makes the cluster's objects so.
+//! Fleets in a cluster: renders the fleets of a translation and reconciles the cluster's objects with them.
 //!
-//! Every replica watches the objects of fleets and tells what it sees; only the leader writes. What is seen and done goes
-//! into a state machine without IO ([`state`]), which says what to do next.
+//! Every replica watches fleet objects and publishes their status; only the leader writes. Watch events and action
+//! results feed a state machine without IO ([`state`]), which returns the next actions.
 
 mod carry_out;
 mod covers;
@@ -43,7 +43,7 @@ use crate::program::tasks::Tasks;
 use crate::program::waiting::{changed, sleep_until};
 use crate::translation::Latest;
 
-/// How many fleets are worked on at the same time.
+/// How many fleets are reconciled concurrently.
 const AT_ONCE: usize = 8;
 
 /// Everything the reconciler reads.
@@ -51,19 +51,19 @@ const AT_ONCE: usize = 8;
 pub struct Reconciler {
     /// The API server.
     pub client: Client,
-    /// What rendering needs to know.
+    /// The render settings.
     pub settings: Settings,
-    /// Whether we lead: only the leader writes, every replica watches.
+    /// Whether this replica is the leader: only the leader writes, every replica watches.
     pub leads: watch::Receiver<bool>,
     /// The latest translation.
     pub latest: Latest,
-    /// Where it is counted what is done.
+    /// The agent's metrics.
     pub metrics: Metrics,
 }
 
 impl Reconciler {
-    /// Reconciles until `stop`. The value is what is known of the fleets' objects, from our own watches; `None` until
-    /// every kind has been listed once, so that nobody says of a fleet that it is gone before it was seen.
+    /// Reconciles until `stop`. Returns the live status of fleets, from our own watches. It is `None` until every kind
+    /// has been listed once, so that a fleet that hasn't been listed yet isn't reported as gone.
     pub fn start(self, tasks: &Tasks, stop: CancellationToken) -> watch::Receiver<Option<Arc<LiveFleets>>> {
         let limits = rate_limit::keep(self.client.clone(), self.settings.clone(), self.leads.clone());
         tasks.endless("looking after the rate limit service", limits);
@@ -158,7 +158,7 @@ impl Reconciler {
     }
 }
 
-/// The namespaces in which fleets run; none means any.
+/// The namespaces in which fleets run; empty means all.
 fn namespaces(settings: &Settings) -> BTreeSet<String> {
     if !settings.file.gateway_namespace_mode() {
         return [settings.controller_namespace.clone()].into();

@@ -1,4 +1,4 @@
-//! Nodes and where proxies run on them: what the addresses of NodePort Services are read off.
+//! Node addresses and the nodes that run proxies, from which NodePort Services get their addresses.
 
 use kube::core::DynamicObject;
 use serde_json::Value;
@@ -44,7 +44,7 @@ pub(super) struct Endpoints {
 }
 
 impl Endpoints {
-    /// Reads an EndpointSlice; it is named by namespace and name.
+    /// Reads an EndpointSlice, keyed by namespace and name.
     pub(super) fn read(object: DynamicObject) -> Option<((String, String), Self)> {
         let DynamicObject { types: _, metadata, data } = object;
         let service = metadata.labels?.remove("kubernetes.io/service-name")?;

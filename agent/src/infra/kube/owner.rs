@@ -1,7 +1,7 @@
-//! Before a whole fleet goes: does the API server, too, say that nobody asks for it?
+//! Confirms with the API server that a fleet's Gateway or GatewayClass no longer needs it before it is deleted.
 //!
-//! A translation without a Gateway may also mean that we were told to look elsewhere, or see nothing. Taking a fleet down
-//! for that would be an outage.
+//! A Gateway can also be missing from a translation because the watched namespaces changed or a watch fails. Deleting
+//! its fleet then would cause an outage.
 
 use gateway_shared::api::kubernetes::label_selector::LabelSelector;
 use kube::Client;
@@ -9,28 +9,28 @@ use kube::api::Api;
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind, Status};
 use serde_json::Value;
 
-/// What the API server says of whom a fleet is for.
+/// Whether a fleet may be deleted, according to the API server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// Nobody asks for it, or nobody of ours.
+    /// No Gateway or GatewayClass that we manage needs it.
     TakeDown,
     /// It was never ours, as far as we know.
     LeaveAlone,
 }
 
-/// What is ours to serve.
+/// Which GatewayClasses and namespaces we manage.
 #[derive(Clone, Debug)]
 pub(super) struct Scope {
     /// The `controllerName` of classes that are ours.
     pub(super) controller: String,
-    /// The labels that namespaces with Gateways of ours have.
+    /// The label selector for the namespaces whose Gateways we manage.
     pub(super) labels: Option<LabelSelector>,
 }
 
-/// Asks whether the fleet `key` may go. `known` says whether we served it before.
+/// Checks whether the fleet `key` may be deleted. `known` is whether we served it before.
 ///
 /// # Errors
-/// In words, when the API server doesn't say, or says that the fleet is still asked for.
+/// A message, when a request fails or the fleet is still needed.
 pub(super) async fn ask(client: &Client, key: &str, known: bool, scope: &Scope) -> Result<Verdict, String> {
     let class = match key.split_once('/') {
         None => key.to_owned(),
@@ -54,8 +54,8 @@ pub(super) async fn ask(client: &Client, key: &str, known: bool, scope: &Scope) 
     verdict(key, known, ours, selected)
 }
 
-/// Whether a fleet goes whose Gateway or class is there. `ours` says whether its class is ours; nothing, when it is gone.
-/// `selected` says whether its namespace has the labels of those we serve.
+/// Decides about a fleet whose Gateway exists, or that belongs to a GatewayClass. `ours` is whether the class is ours,
+/// `None` if it is gone. `selected` is whether the namespace matches our label selector.
 fn verdict(key: &str, known: bool, ours: Option<bool>, selected: bool) -> Result<Verdict, String> {
     match ours {
         Some(true) if !selected => Ok(Verdict::TakeDown),
@@ -72,7 +72,7 @@ fn verdict(key: &str, known: bool, ours: Option<bool>, selected: bool) -> Result
 async fn get(api: &Api<DynamicObject>, name: &str) -> Result<Option<DynamicObject>, String> {
     match api.get(name).await {
         Ok(object) => Ok(Some(object)),
-        // An API server that doesn't know the kind answers the same, but names no object.
+        // An unknown kind also returns 404, but without an object name in the details.
         Err(kube::Error::Api(status)) if status.code == 404 && names_one(&status) => Ok(None),
         Err(error) => Err(format!(
             "a fleet nobody asks for any more stays until it is certain that {name} is gone, and that can't be looked up: \

@@ -1,4 +1,4 @@
-//! Keeps the objects of the rate limit service as the configuration asks for them, while we lead.
+//! Reconciles the rate limit service's objects with the configuration, while this replica is the leader.
 
 use std::time::Duration;
 
@@ -18,12 +18,12 @@ use super::kinds::{Id, KINDS, resource};
 use super::{replicas, words};
 use crate::program::backoff::Backoff;
 
-/// How often the objects are put right whatever happened to them.
+/// How often the objects are reapplied, whether or not they changed.
 const PERIOD: Duration = Duration::from_mins(1);
-/// The Deployment of the control plane, with which the service goes.
+/// The control plane's Deployment, which owns the rate limit service's objects.
 const OWNER: &str = "envoy-gateway";
 
-/// Keeps them until the future is dropped.
+/// Reconciles the objects until the future is dropped.
 pub(super) async fn keep(client: Client, settings: Settings, mut leads: watch::Receiver<bool>) {
     let objects = match render(&settings) {
         Ok(objects) => objects,
@@ -39,12 +39,12 @@ pub(super) async fn keep(client: Client, settings: Settings, mut leads: watch::R
             return std::future::pending().await;
         }
         let outcome = tokio::select! {
-            // A request that is on its way is given up: another leader may be at work already.
+            // Cancel the request in flight: another leader may already be at work.
             _ = leads.wait_for(|leads| !leads) => continue,
             outcome = put_right(&client, &settings.controller_namespace, &objects) => outcome,
         };
         let wait = match outcome {
-            // Nobody makes them again.
+            // Nothing recreates deleted objects, so no resync is needed.
             Ok(()) if objects.is_empty() => {
                 drop(leads.wait_for(|leads| !leads).await);
                 continue;
@@ -107,7 +107,7 @@ async fn apply(client: &Client, object: &InfraObject, owner: Option<&Value>) -> 
     server_side_apply(&api, &id, FIELD_MANAGER, &content).await.map(drop)
 }
 
-/// The owner reference of the control plane; none where it isn't a Deployment of the usual name.
+/// An owner reference to the control plane; `None` if it isn't a Deployment with the usual name.
 async fn owner(client: &Client, namespace: &str) -> Result<Option<Value>, String> {
     let deployments =
         Api::<DynamicObject>::namespaced_with(client.clone(), namespace, &resource(InfraKind::Deployment));

@@ -1,5 +1,5 @@
-//! How many pods a fleet has: what its EnvoyProxy says counts when it says something else than before. Meanwhile whoever
-//! scales the Deployment is right: people, KEDA, an autoscaler of their own.
+//! A fleet's replica count. The EnvoyProxy's value is applied when it changes. In between, external scaling of the
+//! Deployment (by hand, KEDA or another autoscaler) is preserved.
 
 use std::sync::Arc;
 
@@ -9,22 +9,22 @@ use serde_json::Value;
 
 use super::existing::FIELD_MANAGER;
 
-/// The annotation that keeps the number a Deployment was last asked to have.
+/// The annotation that records the replica count we last rendered for a Deployment.
 pub(super) const ASKED: &str = "gateway.envoyproxy.io/asked-replicas";
-/// The field.
+/// The path of the replicas field.
 pub(super) const FIELD: &str = "spec.replicas";
-/// Where it is.
+/// The JSON pointer of the replicas field.
 const POINTER: &str = "/spec/replicas";
-/// What is noted where an autoscaler of ours says it.
+/// The annotation's value when our own autoscaler sets the count.
 const OPEN: &str = "autoscaled";
 
-/// What a rendered Deployment asks for, as it is noted.
+/// The annotation's value for a rendered Deployment.
 pub(super) fn asked(content: &Value) -> String {
     content.pointer(POINTER).map_or_else(|| OPEN.to_owned(), ToString::to_string)
 }
 
-/// What is applied to a Deployment that is there: `content`, with the number of pods it has now if that is somebody's wish
-/// and ours hasn't changed.
+/// The object to apply to an existing Deployment: `content`, but with the live replica count if it was scaled
+/// externally and our own count hasn't changed.
 pub(super) fn respected(content: &Arc<Value>, there: &DynamicObject) -> Arc<Value> {
     let (Some(asked), Some(now)) = (content.pointer(POINTER), there.data.pointer(POINTER)) else {
         return Arc::clone(content);
@@ -33,7 +33,7 @@ pub(super) fn respected(content: &Arc<Value>, there: &DynamicObject) -> Arc<Valu
     let noted = there.metadata.annotations.as_ref().and_then(|annotations| annotations.get(ASKED));
     let somebody_scaled = match noted {
         Some(noted) => is_asked(noted),
-        // Made before that was noted.
+        // Created before the annotation existed.
         None => !said_by_us(there),
     };
     if asked == now || !somebody_scaled {
@@ -46,14 +46,14 @@ pub(super) fn respected(content: &Arc<Value>, there: &DynamicObject) -> Arc<Valu
     Arc::new(content)
 }
 
-/// How many replicas a Deployment has, where we are who said so and there are more than the one it would fall back to
-/// when nobody does. What an autoscaler said is its own, and newer than anything we know.
+/// The replica count to hand over to another field manager: only if we own the field and it isn't 1, the default it
+/// falls back to without an owner. A count set by an autoscaler is owned by it, and newer than ours.
 pub(super) fn to_hand_over(there: &DynamicObject) -> Option<i64> {
     said_by_us(there).then_some(())?;
     there.data.pointer(POINTER).and_then(Value::as_i64).filter(|replicas| *replicas != 1)
 }
 
-/// Whether the number is what we applied.
+/// Whether our field manager owns `spec.replicas`.
 fn said_by_us(there: &DynamicObject) -> bool {
     let managers = there.metadata.managed_fields.iter().flatten();
     let said = |entry: &ManagedFieldsEntry| {

@@ -1,4 +1,4 @@
-//! Watching what fleets are made of, and what their addresses are read off.
+//! Watches fleet objects, and the Nodes and EndpointSlices their addresses come from.
 
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -21,15 +21,15 @@ use super::nodes::{Endpoints, NodeAddresses};
 use super::words;
 use crate::cluster::watching;
 
-/// The Secret of our namespace that holds what proxies need for xDS, as `gateway-agent certgen` makes it.
+/// The Secret in our namespace with the proxies' xDS certificates, as created by `gateway-agent certgen`.
 const PROXY_SECRET: &str = "envoy";
 
-/// Something that a watch saw.
+/// A watch event.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Seen {
     /// Objects of fleets.
     Objects(Source, Change<Id, Existing>),
-    /// The authority proxies trust (PEM).
+    /// The CA certificate that proxies trust (PEM).
     Authority(Change<(), String>),
     /// Nodes, by name.
     Nodes(Change<String, NodeAddresses>),
@@ -40,7 +40,7 @@ pub(super) enum Seen {
 /// One watch: a kind, in one namespace or in all.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Source {
-    /// The kind; none for what is no part of a fleet.
+    /// The kind; `None` for objects that are not part of a fleet.
     pub(super) kind: Option<InfraKind>,
     /// The namespace.
     pub(super) namespace: Option<String>,
@@ -49,33 +49,33 @@ pub(super) struct Source {
 /// What changed.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Change<K, V> {
-    /// This is all there is.
+    /// A complete list.
     All(Vec<(K, V)>),
-    /// One is new or another.
+    /// An object was added or modified.
     Set(K, V),
-    /// One is gone.
+    /// An object was deleted.
     Gone(K),
-    /// Nothing is seen at the moment, and why.
+    /// The watch is failing, with this message.
     Blind(String),
 }
 
-/// Where fleets are watched.
+/// Starts the watches for fleets.
 #[derive(Clone)]
 pub(super) struct Watches {
     /// The API server.
     pub(super) client: Client,
-    /// The namespaces; none means all of them.
+    /// The namespaces to watch; empty means all.
     pub(super) namespaces: BTreeSet<String>,
-    /// Who is told.
+    /// Where events are sent.
     pub(super) tell: mpsc::Sender<Seen>,
-    /// Where watches run.
+    /// Tracks the watch tasks.
     pub(super) tasks: TaskTracker,
-    /// When they end.
+    /// Stops the watches.
     pub(super) stop: CancellationToken,
 }
 
 impl Watches {
-    /// Watches the objects of fleets. Gives the watches there are.
+    /// Starts watching fleet objects. Returns the watches it started.
     pub(super) fn fleets(&self) -> Vec<Source> {
         let mut sources = Vec::new();
         for kind in KINDS {
@@ -95,7 +95,7 @@ impl Watches {
         sources
     }
 
-    /// Watches the authority that proxies outside of our namespace need a copy of.
+    /// Watches the CA certificate, which proxies outside our namespace need a copy of.
     pub(super) fn authority(&self, namespace: &str) {
         let only = watching::config().fields(&format!("metadata.name={PROXY_SECRET}"));
         let read = |object: DynamicObject| {
@@ -107,14 +107,14 @@ impl Watches {
         self.follow(&secrets, Some(namespace), only, read, Seen::Authority, "the Secret envoy");
     }
 
-    /// Watches what the addresses of NodePort Services are read off.
+    /// Watches Nodes and EndpointSlices, from which NodePort Services get their addresses.
     pub(super) fn nodes(&self) {
         self.follow(&core("Node"), None, watching::config(), NodeAddresses::read, Seen::Nodes, "Nodes");
         let slices =
             ApiResource::from_gvk(&kube::core::GroupVersionKind::gvk("discovery.k8s.io", "v1", "EndpointSlice"));
         for namespace in self.scopes() {
             let source = Source { kind: None, namespace };
-            // They carry the labels of their Service.
+            // EndpointSlices carry the labels of their Service.
             self.follow(
                 &slices,
                 source.namespace.clone().as_deref(),
@@ -181,7 +181,7 @@ impl Watches {
     }
 }
 
-/// The objects Envoy Gateway makes for proxies, whoever's they are.
+/// Selects the proxy objects with Envoy Gateway's labels, whichever controller created them.
 fn ours() -> watcher::Config {
     let ((managed_by, us), (component, proxy)) = (FLEET_MANAGED_BY, FLEET_COMPONENT);
     watching::config().labels(&format!("{managed_by}={us},{component}={proxy}"))
@@ -191,7 +191,7 @@ fn core(kind: &str) -> ApiResource {
     ApiResource::from_gvk(&kube::core::GroupVersionKind::gvk("", "v1", kind))
 }
 
-/// Who set which field is half of an object, and nothing here asks for it.
+/// Drops `managedFields`, which is half of an object's size and unused here.
 fn trimmed(mut object: DynamicObject) -> DynamicObject {
     object.metadata.managed_fields = None;
     if object.data.is_null() {

@@ -1,10 +1,10 @@
-//! What the API server's refusals are called: what happened to which object, why, and what to do.
+//! Messages for API server errors: what failed for which object, why, and how to fix it.
 
 use kube::core::Status;
 
 use super::kinds::Id;
 
-/// How it is said that an object could not be `done` (applied, deleted, looked up).
+/// The message for an object that could not be `done` (applied, deleted, looked up).
 pub(super) fn refused(id: &Id, done: &str, error: &kube::Error) -> String {
     match error {
         kube::Error::Api(status) => format!("{id} can't be {done}: {}{}", said(status), remedy(id, status)),
@@ -33,7 +33,7 @@ fn remedy(id: &Id, status: &Status) -> String {
     }
 }
 
-/// How it is said that we don't see objects of a kind.
+/// The message for a failing watch.
 pub(super) fn unseen(what: &str, error: &kube::runtime::watcher::Error) -> String {
     format!(
         "the agent can't watch {what}, so fleets stay as they are: {error}. If it lacks the right to, \

@@ -1,5 +1,5 @@
-//! What files held when they were last whole, kept in the state directory: an agent that starts beside a broken file goes on
-//! with what an earlier one read there.
+//! The last valid content of each file, saved in the state directory, so that an agent that starts with a broken file
+//! can use what an earlier agent read from it.
 
 use std::path::{Path, PathBuf};
 
@@ -9,25 +9,25 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::scan::whole;
 use crate::program::private_files::replace;
 
-/// The copies. They hold what the files hold, Secrets included, and are as private as the rest of the state directory.
+/// The saved copies. They include Secrets, and are as private as the rest of the state directory.
 #[derive(Clone, Debug, Default)]
 pub struct Memory {
     folder: Option<PathBuf>,
 }
 
 impl Memory {
-    /// Copies in `folder`.
+    /// Keeps the copies in `folder`.
     #[must_use]
     pub const fn new(folder: PathBuf) -> Self {
         Self { folder: Some(folder) }
     }
 
-    /// What `path` held when it was last whole.
+    /// The last valid content of `path`.
     pub(super) fn recall(&self, path: &Path) -> Option<Vec<u8>> {
         std::fs::read(self.folder.as_ref()?.join(name(path))).ok()
     }
 
-    /// Remembers what `path` holds.
+    /// Saves the content of `path`.
     pub(super) fn keep(&self, path: &Path, content: &[u8]) {
         let Some(folder) = &self.folder else { return };
         if let Err(error) = replace(folder, &name(path), content) {
@@ -35,7 +35,7 @@ impl Memory {
         }
     }
 
-    /// Forgets it: the file is gone.
+    /// Deletes the copy of a file that is gone.
     pub(super) fn forget(&self, path: &Path) {
         if let Some(folder) = &self.folder {
             drop(std::fs::remove_file(folder.join(name(path))));

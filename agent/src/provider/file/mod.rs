@@ -1,6 +1,6 @@
-//! Objects from files: folders and files are watched, and every change becomes a new set of objects.
+//! The file provider: watches files and directories, and publishes a new set of objects on every change.
 //!
-//! A file that can't be read or understood keeps the objects it gave last, and what is wrong with it is reported.
+//! A file that can't be read or parsed keeps its last valid objects, and its errors are reported.
 
 mod memory;
 mod scan;
@@ -18,11 +18,12 @@ use tokio_util::sync::CancellationToken;
 use crate::program::tasks::Tasks;
 use crate::provider::Loaded;
 
-/// Watches `paths` as one of `tasks`, until `stop`. The first value is there when the files have been read once; then each change is one.
+/// Watches `paths` as one of `tasks`, until `stop`. Publishes the first value once the files have been read, then one
+/// per change.
 ///
-/// In a folder the files ending in `.yaml`, `.yml` and `.json` count, not those in folders below it nor hidden ones.
-/// A path that isn't there yet is waited for. `memory` tells what a file held that is broken when we begin. Objects of the kinds
-/// `known` are for extension servers.
+/// In a directory, files ending in `.yaml`, `.yml` and `.json` are read; subdirectories and hidden files are not. A
+/// path that doesn't exist yet is waited for. `memory` provides the last valid content of a file that is broken at
+/// startup. `known` lists the kinds of extension servers.
 pub fn start(
     paths: Vec<PathBuf>,
     known: Vec<GroupVersionKind>,

@@ -1,4 +1,4 @@
-//! Which files there are, and which of them may have changed since they were read.
+//! Lists the files and detects which may have changed since they were read.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -6,10 +6,10 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-/// A file that changed this shortly before it was read may change again without looking different.
+/// A file modified this shortly before it was read may change again without its mtime changing.
 const TIME_GRAIN: Duration = Duration::from_millis(50);
 
-/// What tells two contents of a file apart without reading it.
+/// The file metadata used to detect a change without reading the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Stamp {
     device: u64,
@@ -17,12 +17,12 @@ pub(super) struct Stamp {
     length: u64,
     seconds: i64,
     nanoseconds: i64,
-    /// The file was too young when it was looked at: read it again next time.
+    /// The file had only just been modified: read it again next time.
     young: bool,
 }
 
 impl Stamp {
-    /// What can't be looked at is there all the same, and is read again and again.
+    /// The stamp of a path that can't be inspected: it counts as present, and is reread on every scan.
     const UNREADABLE: Self = Self { device: 0, inode: 0, length: 0, seconds: 0, nanoseconds: 0, young: true };
 
     /// The stamp of the file behind `path`, through symbolic links; `None` when there is none.
@@ -55,9 +55,9 @@ impl Stamp {
 pub(super) struct Found {
     /// Every file that counts, with its stamp.
     pub(super) files: BTreeMap<PathBuf, Stamp>,
-    /// Folders that can't be read or are gone themselves: nobody knows what is in them.
+    /// Directories that are unreadable or missing, so their content is unknown.
     pub(super) closed: BTreeSet<PathBuf>,
-    /// Paths where nothing is.
+    /// Paths that don't exist.
     pub(super) absent: BTreeSet<PathBuf>,
 }
 
@@ -78,14 +78,14 @@ pub(super) fn look(paths: &[PathBuf]) -> Found {
                 found.files.extend(files.filter_map(|path| Stamp::of(&path).map(|stamp| (path, stamp))));
             }
             Err(error) if is_absence(&error) && is_manifest(path) => {
-                // Whoever takes a file away means it; a folder may be moved, or not be mounted.
+                // A removed file counts as deleted; a missing directory may only be moved or unmounted.
                 found.absent.insert(path.clone());
                 found.closed.extend(path.parent().filter(|folder| is_missing(folder)).map(Path::to_owned));
             }
             Err(error) if error.kind() != ErrorKind::NotADirectory => {
                 found.absent.extend(is_absence(&error).then(|| path.clone()));
                 found.closed.insert(path.clone());
-                // Reading it says why.
+                // Reading it will report the error.
                 found.files.insert(path.clone(), Stamp::UNREADABLE);
             }
             Err(_) => {
@@ -96,17 +96,17 @@ pub(super) fn look(paths: &[PathBuf]) -> Found {
     found
 }
 
-/// Whether an error says that there is nothing.
+/// Whether an error means that the path doesn't exist.
 fn is_absence(error: &std::io::Error) -> bool {
     error.kind() == ErrorKind::NotFound
 }
 
-/// Whether nothing is where a folder was. The folder of a bare name is the one we are in.
+/// Whether a directory is missing. The parent of a bare file name is the working directory.
 fn is_missing(folder: &Path) -> bool {
     !folder.as_os_str().is_empty() && std::fs::metadata(folder).is_err_and(|error| is_absence(&error))
 }
 
-/// Whether a file of a watched folder is meant: no hidden file, no editor's backup, and a name that says what it is.
+/// Whether a file in a watched directory is read: it has a manifest extension and isn't hidden or an editor's backup.
 fn counts(path: &Path) -> bool {
     let hidden = path.file_name().and_then(|name| name.to_str()).is_none_or(|name| name.starts_with('.'));
     !hidden && is_manifest(path)
@@ -116,11 +116,11 @@ fn is_manifest(path: &Path) -> bool {
     matches!(path.extension().and_then(|suffix| suffix.to_str()), Some("yaml" | "yml" | "json"))
 }
 
-/// The folders in which something happens when one of `paths` changes, with the identity each has now.
+/// The directories to watch for changes to `paths`, each with its current device and inode.
 pub(super) fn folders(paths: &[PathBuf]) -> BTreeMap<PathBuf, (u64, u64)> {
     let mut folders = BTreeMap::new();
     for path in paths {
-        // The folder above tells when the path itself is replaced.
+        // The parent directory gets the event when the path itself is replaced.
         let above = path.parent().map(|parent| if parent.as_os_str().is_empty() { Path::new(".") } else { parent });
         for folder in above.into_iter().chain(path.is_dir().then_some(path.as_path())) {
             if let Ok(metadata) = std::fs::metadata(folder) {
@@ -131,7 +131,7 @@ pub(super) fn folders(paths: &[PathBuf]) -> BTreeMap<PathBuf, (u64, u64)> {
     folders
 }
 
-/// A path as events name it. The paths we are given may be relative, and stay so where people read them.
+/// The absolute path, as used in events. Configured paths may be relative, and stay relative in messages.
 pub(super) fn whole(path: &Path) -> PathBuf {
     std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
 }

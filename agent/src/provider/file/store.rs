@@ -1,4 +1,4 @@
-//! What each file gave, and the set of objects they make together.
+//! The objects of each file, and their merged set.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,32 +13,32 @@ use gateway_shared::resources::decode::{self, Decoded, DecodedObject, Finding};
 
 use crate::provider::{Identity, Loaded, Origin};
 
-/// How long a file has to be without an object, or gone itself, before the object goes: time for a second write, and for
-/// whoever takes a file away and puts another in its place.
+/// How long an object must be missing from its file, or the file itself, before the object is removed. This allows for
+/// a second write, or for a file that is deleted and recreated.
 pub(super) const SETTLED: Duration = Duration::from_secs(1);
 
-/// The objects of all files. Objects that didn't change keep their place in memory, so that translation sees them equal
-/// at no cost.
+/// The objects of all files. Unchanged objects keep their allocation, so that translation can compare them by pointer.
 #[derive(Debug)]
 pub(super) struct Store {
     files: BTreeMap<PathBuf, File>,
-    /// Which files define an object. The first of them counts: one that has it now before one that only had it, then the last
-    /// by path, as if they were applied in turn.
+    /// The files that define each object, in order of precedence: a file that has it now before one that only had it,
+    /// then the last by path, as if they were applied in turn.
     definers: BTreeMap<Identity, BTreeSet<(Had, Reverse<PathBuf>)>>,
     resources: Resources,
     /// The kinds of objects for extension servers.
     known: Vec<GroupVersionKind>,
-    /// When the first file was read. What an earlier agent knew may be on its way back into a file that is being written.
+    /// When the first file was read. Just after that, a file that is being written may still lack objects an earlier
+    /// agent had.
     began: Instant,
 }
 
-/// Whether a file only had an object, and has it no longer.
+/// Whether the object is no longer in the file.
 type Had = bool;
 
-/// What one file gave.
+/// The result of reading one file.
 #[derive(Debug, Default)]
 struct File {
-    /// The hash of the content the rest was made from; `None` where there is nothing to be read.
+    /// The hash of the file's content; `None` if it couldn't be read.
     content: Option<u128>,
     objects: BTreeMap<Identity, Entry>,
     errors: Vec<Finding>,
@@ -55,18 +55,18 @@ struct Entry {
     object: AnyObject,
     line: usize,
     standing: Standing,
-    /// Why a cluster would refuse it.
+    /// The validation errors with which a cluster would reject it.
     refused: Vec<Finding>,
 }
 
-/// How an object stands with its file.
+/// Whether an object is still in its file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Standing {
     /// The file has it.
     Said,
-    /// The file has had no such object since then, and says so with certainty.
+    /// The file is valid and has been without the object since this time.
     Leaving(Instant),
-    /// The file is broken or empty: nobody knows, and it stays.
+    /// The file is broken or empty, so the object's last version is kept.
     Kept,
 }
 
@@ -94,19 +94,19 @@ impl Store {
         self.files.keys()
     }
 
-    /// Whether nothing may be missing that these files once held.
+    /// Whether the set is complete: no object that these files once held can be missing.
     pub(super) fn is_complete(&self, now: Instant) -> bool {
         self.began.checked_add(SETTLED).is_none_or(|at| at <= now) && self.files.values().all(|file| file.was_whole)
     }
 
-    /// When something is to be looked at again although nothing happens until then.
+    /// When the next rescan is due, even without an event.
     pub(super) fn look_again_at(&self, now: Instant) -> Option<Instant> {
         let start = self.began.checked_add(SETTLED);
-        // What is due and still here was left alone: it is being written.
+        // An overdue file was skipped because it is being written.
         self.files.values().filter_map(File::look_again_at).chain(start).filter(|at| *at > now).min()
     }
 
-    /// Whether the file at `path` is to be read again although it looks as it did.
+    /// Whether the file at `path` is due for a reread even though it looks unchanged.
     pub(super) fn is_due(&self, path: &Path, now: Instant) -> bool {
         self.files.get(path).and_then(File::look_again_at).is_some_and(|at| at <= now)
     }
@@ -116,7 +116,7 @@ impl Store {
         self.files.contains_key(path)
     }
 
-    /// Whether all that the file at `path` says counts.
+    /// Whether the file at `path` is valid and all its objects are used as written.
     pub(super) fn is_whole(&self, path: &Path) -> bool {
         let is_whole = |file: &File| {
             file.errors.is_empty()
@@ -125,8 +125,8 @@ impl Store {
         self.files.get(path).is_some_and(is_whole)
     }
 
-    /// Takes in what an earlier agent read at `path`, before it is read now. What the file has no more goes at once, unless
-    /// nobody can tell.
+    /// Loads what an earlier agent read from `path`, before the file is first read. Objects that the file no longer has
+    /// are then removed at once, unless it is broken or empty.
     pub(super) fn recall(&mut self, path: &Path, earlier: &[u8], now: Instant) {
         let (mut objects, ..) = said(path, decode::bytes(&path.display().to_string(), earlier).knowing(&self.known));
         let standing = Standing::Leaving(now.checked_sub(SETTLED).unwrap_or(now));
@@ -134,7 +134,7 @@ impl Store {
         self.replace(path, &BTreeMap::new(), File { objects, was_whole: true, ..File::default() });
     }
 
-    /// Takes in what `path` holds now, or why it can't be read. Tells whether that is something new.
+    /// Records the current content of `path`, or its read error. Returns whether anything changed.
     pub(super) fn read(&mut self, path: &Path, content: Result<&[u8], String>, now: Instant) -> bool {
         let name = path.display().to_string();
         let (hash, blank, decoded) = match content {
@@ -162,7 +162,7 @@ impl Store {
         }
         let was_whole = old.was_whole || (errors.is_empty() && !blank);
         for (identity, entry) in &mut new {
-            // What a cluster refuses changes nothing there.
+            // As in a cluster, an invalid update leaves the previous object in place.
             if let Some(before) =
                 old.objects.get(identity).filter(|it| it.refused.is_empty() && !entry.refused.is_empty())
             {
@@ -192,7 +192,7 @@ impl Store {
         true
     }
 
-    /// Takes in that there is no file at `path`. Tells whether that is something new.
+    /// Records that there is no file at `path`. Returns whether anything changed.
     pub(super) fn gone(&mut self, path: &Path, now: Instant) -> bool {
         let Some(old) = self.files.remove(path) else { return false };
         let since = old.gone.unwrap_or(now);
@@ -214,7 +214,7 @@ impl Store {
         old.gone.is_none()
     }
 
-    /// Lets go of what a file has been without for long enough, now that it was read again and still says so.
+    /// Removes the objects that have been missing from a file for long enough, after a reread confirmed it.
     fn settle(&mut self, path: &Path, now: Instant) -> bool {
         if !self.is_due(path, now) {
             return false;
@@ -226,7 +226,7 @@ impl Store {
         true
     }
 
-    /// Puts `file` in the place of what `path` gave before, and brings the common set up to date.
+    /// Replaces the entry for `path` with `file`, and updates the merged set.
     fn replace(&mut self, path: &Path, old: &BTreeMap<Identity, Entry>, file: File) {
         let mut touched: BTreeSet<Identity> = BTreeSet::new();
         for (identity, before) in old {
@@ -262,7 +262,7 @@ impl Store {
         &self.resources
     }
 
-    /// Everything, as it is now.
+    /// The current objects, with their origins, errors and warnings.
     pub(super) fn loaded(&self, complete: bool) -> Loaded {
         let mut origins = BTreeMap::new();
         let mut warnings: Vec<Finding> = Vec::new();
@@ -297,14 +297,14 @@ impl Store {
 }
 
 impl File {
-    /// When it has to be looked at again, for something of it to go.
+    /// When to reread the file in order to remove missing objects.
     fn look_again_at(&self) -> Option<Instant> {
         let gone = self.gone.and_then(|since| since.checked_add(SETTLED));
         self.objects.values().filter_map(Entry::goes_at).chain(gone).min()
     }
 }
 
-/// The objects that a file has, each once, and what is to be said about it.
+/// A file's objects, deduplicated, and its errors and warnings.
 fn said(path: &Path, decoded: Decoded) -> (BTreeMap<Identity, Entry>, Vec<Finding>, Vec<Finding>) {
     // The agent's own configuration is the one it was started with.
     let Decoded { objects, configurations: _, mut warnings, errors, foreign: _ } = decoded;
@@ -319,14 +319,14 @@ fn said(path: &Path, decoded: Decoded) -> (BTreeMap<Identity, Entry>, Vec<Findin
     (found, errors, warnings)
 }
 
-/// What is said about a file without objects that had some.
+/// The error for a file that had objects and now has none.
 fn emptied(path: &Path) -> Finding {
     let message = "the file holds no objects any more; delete it if that is meant".to_owned();
     let file = path.display().to_string();
     Finding { file, line: 1, document: 0, object: None, path: String::new(), message, instead: None }
 }
 
-/// What is said about an object at `line` of `path` that counts as it is at `place`.
+/// The warning for an object at `line` of `path` that is overridden by the definition at `place`.
 fn overruled(path: &Path, line: usize, (kind, key): &Identity, place: &str) -> Finding {
     Finding::overruled(path.display().to_string(), line, format!("{kind} {key}"), place)
 }

@@ -1,4 +1,4 @@
-//! When to look: file system events, gathered for a moment, and a slow look at everything in case one was missed.
+//! Triggers file scans: on debounced file system events, and periodically in case an event was missed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -19,14 +19,14 @@ use super::scan::{self, Stamp, folders, whole};
 use super::store::Store;
 use crate::program::waiting::sleep_until;
 
-/// How long events are gathered before the files are looked at.
+/// How long events are batched before the files are scanned.
 const GATHER: Duration = Duration::from_millis(3);
-/// How long a file that somebody has opened to write it is left alone after the last word. Most writers close it, which is
-/// seen; this is for those who don't.
+/// How long after its last write a file that is open for writing is skipped. Most writers close the file, which causes
+/// an event; this timeout is for those that don't.
 const WRITING: Duration = Duration::from_secs(5);
-/// How long it is left alone at most, however long it is being written.
+/// How long a file is skipped at most, even if writes continue.
 const WRITING_LIMIT: Duration = Duration::from_secs(30);
-/// How often everything is looked at without an event: for file systems without events, and links that lead elsewhere.
+/// The interval of full rescans, for file systems without events and for symlinks to unwatched places.
 const RESCAN: Duration = Duration::from_secs(2);
 
 /// Watches until `stop`.
@@ -37,7 +37,7 @@ pub(super) async fn run(
     out: watch::Sender<Option<Arc<Loaded>>>,
     stop: CancellationToken,
 ) {
-    // Events are small and gathered at once; what limits their number is how fast files can be written.
+    // Unbounded: events are small and drained at once, and their rate is limited by how fast files can be written.
     let (sender, mut events) = mpsc::unbounded_channel();
     let mut watcher = Watcher::new(sender);
     let mut scanner = Scanner::new(&paths, known.clone(), memory.clone());
@@ -62,7 +62,7 @@ pub(super) async fn run(
         writing.settle(Instant::now());
         let leave_alone = writing.paths();
         let now = std::mem::take(&mut touched);
-        // What is left alone is looked at once it has been written.
+        // A skipped file is scanned once its write is finished.
         touched.extend(now.intersection(&leave_alone).cloned());
         let result = tokio::task::spawn_blocking(move || {
             let news = scanner.look(&now, &leave_alone);
@@ -85,19 +85,19 @@ pub(super) async fn run(
     }
 }
 
-/// Whether an event may be about a change. Reading is one as well, and to look again because of it would never end.
+/// Whether an event may indicate a change. Reads cause events too, and rescanning on those would loop forever.
 fn is_news(kind: EventKind) -> bool {
     !matches!(kind, EventKind::Access(access) if access != AccessKind::Close(AccessMode::Write))
 }
 
-/// Which files an event is about, and whether they are still being written.
+/// Records which files an event is about, and whether they are still being written.
 fn note(event: notify::Event, touched: &mut BTreeSet<PathBuf>, writing: &mut Writing) {
     let now = Instant::now();
     for path in event.paths {
         match event.kind {
             EventKind::Modify(ModifyKind::Data(_) | ModifyKind::Any) => writing.begun(&path, now),
             EventKind::Access(AccessKind::Close(AccessMode::Write)) | EventKind::Remove(_) => writing.over(&path),
-            // A file that is made by a link or a rename is whole; one that is opened to be written is still empty.
+            // A file created by a link or a rename is complete; one that was just opened for writing is still empty.
             EventKind::Create(_) if std::fs::metadata(&path).is_ok_and(|file| file.len() == 0) => {
                 writing.begun(&path, now);
             }
@@ -120,7 +120,7 @@ impl Writing {
         self.0.remove(path);
     }
 
-    /// Forgets those that have been quiet, or busy for too long.
+    /// Forgets files with no recent write, or that have been written to for too long.
     fn settle(&mut self, now: Instant) {
         self.0.retain(|_, (first, last)| now < deadline(*first, *last));
     }
@@ -147,7 +147,7 @@ pub(super) struct Watcher {
 impl Watcher {
     pub(super) fn new(events: mpsc::UnboundedSender<notify::Event>) -> Self {
         let made = notify::recommended_watcher(move |event: notify::Result<notify::Event>| {
-            // An overflow of events has no path; the next look at everything makes up for it.
+            // A queue overflow event has no path; the next full rescan covers it.
             if let Some(event) = event.ok().filter(|event| is_news(event.kind)) {
                 drop(events.send(event));
             }
@@ -158,7 +158,7 @@ impl Watcher {
         Self { notify: made.ok(), watched: BTreeMap::new() }
     }
 
-    /// Watches the folders of `paths`, anew where a folder has taken another's place.
+    /// Watches the directories of `paths`, and renews the watch of any directory that was replaced.
     pub(super) fn watch(&mut self, paths: &[PathBuf]) {
         let Some(notify) = &mut self.notify else { return };
         let folders = folders(paths);
@@ -184,16 +184,16 @@ impl Watcher {
 /// The files as they were seen last.
 struct Scanner {
     paths: Vec<PathBuf>,
-    /// The paths where nothing was ever seen.
+    /// The configured paths that have not existed so far.
     awaited: BTreeSet<PathBuf>,
     store: Store,
     memory: Memory,
     stamps: BTreeMap<PathBuf, Stamp>,
-    /// What an earlier agent read, until all is there that there may have been.
+    /// The objects an earlier agent read, kept until the current set is complete.
     earlier: Option<Arc<Resources>>,
-    /// Whether the last news held all that there may have been.
+    /// Whether the last published set was complete.
     complete: Option<bool>,
-    /// When to look although nothing happens until then.
+    /// When the next rescan is due, even without an event.
     look_again_at: Option<Instant>,
 }
 
@@ -211,7 +211,8 @@ impl Scanner {
         }
     }
 
-    /// Reads what may have changed, but for what is to be left alone. The first time there is always news.
+    /// Reads the files that may have changed, except those in `leave_alone`. Returns the new set if anything changed,
+    /// and always on the first call.
     fn look(&mut self, touched: &BTreeSet<PathBuf>, leave_alone: &BTreeSet<PathBuf>) -> Option<Loaded> {
         let mut news = false;
         let found = scan::look(&self.paths);
@@ -254,7 +255,7 @@ impl Scanner {
             self.stamps.insert(path, stamp);
         }
         self.look_again_at = self.store.look_again_at(now);
-        // What isn't there yet may be what an earlier agent has read.
+        // A path that doesn't exist yet may hold objects that an earlier agent read.
         let complete = self.awaited.is_empty() && self.store.is_complete(now);
         news |= self.complete.replace(complete) != Some(complete);
         if complete {
@@ -264,7 +265,7 @@ impl Scanner {
     }
 }
 
-/// Says what is new to say about the files.
+/// Logs new errors and warnings about the files.
 fn report(before: Option<&Loaded>, now: &Loaded) {
     for error in now.errors.iter() {
         if !before.is_some_and(|before| before.errors.contains(error)) {

@@ -1,4 +1,4 @@
-//! From what the API server gives to what is kept: trimmed, typed, and its status aside.
+//! Decodes objects from the API server: trims them, separates their status, and converts them to typed objects.
 
 use std::collections::BTreeSet;
 
@@ -14,10 +14,10 @@ use super::registry::Watched;
 use super::secrets::Version;
 use super::seen::SeenObject;
 
-/// What `kubectl apply` notes for itself: the whole object once more.
+/// The annotation in which `kubectl apply` stores a full copy of the object.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
-/// One object, as it came.
+/// One decoded object.
 #[derive(Debug)]
 pub(super) struct Decoded {
     /// Which object it is.
@@ -28,11 +28,11 @@ pub(super) struct Decoded {
     pub(super) version: Version,
     /// The Secrets it may refer to.
     pub(super) secrets: BTreeSet<ObjectKey>,
-    /// The object without what nobody reads, or what is wrong with it.
+    /// The object without unused fields, or the decoding fault.
     pub(super) result: Result<AnyObject, Fault>,
 }
 
-/// Reads an object of the kind `watched`. `None` where it has not even a name.
+/// Decodes an object of the kind `watched`. `None` if it has no name.
 pub(super) fn decode(watched: &Watched, mut value: Value) -> Option<Decoded> {
     let key = key_of(watched, &value)?;
     let version: Version = trim(&mut value).unwrap_or_default().into();
@@ -45,7 +45,7 @@ pub(super) fn decode(watched: &Watched, mut value: Value) -> Option<Decoded> {
     if watched.extension.is_some()
         && let Some(object) = value.as_object_mut()
     {
-        // In a list they are left out.
+        // List items omit `apiVersion` and `kind`.
         let version = watched.versions.first().copied().unwrap_or_default();
         object.insert("apiVersion".to_owned(), format!("{}/{version}", watched.group).into());
         object.insert("kind".to_owned(), watched.kind.into());
@@ -67,8 +67,8 @@ pub(super) fn key_of(watched: &Watched, value: &Value) -> Option<ObjectKey> {
     }
 }
 
-/// Takes out the bookkeeping of the API server and of kubectl, which is most of an object. Returns its version, with
-/// which no two states of an object would be equal.
+/// Removes the bookkeeping of the API server and kubectl, which is most of an object. Also removes and returns the
+/// `resourceVersion`, which would make any two versions of an object unequal.
 fn trim(value: &mut Value) -> Option<String> {
     let metadata = value.get_mut("metadata").and_then(Value::as_object_mut)?;
     metadata.remove("managedFields");

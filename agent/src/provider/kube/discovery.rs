@@ -1,4 +1,4 @@
-//! Which of the kinds the API server has, and at which version.
+//! API discovery: which of our kinds the API server serves, and at which version.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,14 +20,14 @@ pub(super) type Served = BTreeMap<(&'static str, &'static str), BTreeSet<String>
 pub(super) struct Plan {
     /// Every watch, and the version it watches.
     pub(super) watches: BTreeMap<Source, (&'static Watched, &'static str)>,
-    /// What is missing.
+    /// Findings about missing CRDs.
     pub(super) missing: Vec<Finding>,
 }
 
-/// Asks the API server which of our kinds it has.
+/// Queries the API server for which of our kinds it serves.
 ///
 /// # Errors
-/// When there is no answer: then nothing is known, which isn't the same as that there are none.
+/// When a request fails: the kinds are then unknown, not absent.
 pub(super) async fn served(client: &Client) -> Result<Served, Error> {
     let mut served = Served::new();
     for (group, version) in asked() {
@@ -44,10 +44,10 @@ pub(super) async fn served(client: &Client) -> Result<Served, Error> {
     Ok(served)
 }
 
-/// How to watch a kind that only extension servers know; none while the API server doesn't have it.
+/// How to watch an extension server's kind; `None` while the API server doesn't serve it.
 ///
 /// # Errors
-/// When there is no answer.
+/// When the request fails.
 pub(super) async fn of_extension(client: &Client, known: &GroupVersionKind) -> Result<Option<&'static Watched>, Error> {
     let GroupVersionKind { group, version, kind } = known;
     match client.list_api_group_resources(&format!("{group}/{version}")).await {
@@ -61,7 +61,7 @@ pub(super) async fn of_extension(client: &Client, known: &GroupVersionKind) -> R
 }
 
 impl Plan {
-    /// Adds a kind that only extension servers know.
+    /// Adds an extension server's kind.
     pub(super) fn add(&mut self, watched: &'static Watched, namespaces: &[Arc<str>]) {
         let Some(version) = watched.versions.first() else { return };
         let everywhere = !watched.namespaced || namespaces.is_empty();
@@ -70,20 +70,19 @@ impl Plan {
         self.watches.extend(places.into_iter().map(|place| (watched.source(place), (watched, *version))));
     }
 
-    /// Says that such a kind isn't there.
+    /// Records that an extension server's kind is missing.
     pub(super) fn miss(&mut self, known: &GroupVersionKind) {
         let GroupVersionKind { group, version, kind } = known;
         self.missing.push(finding(&format!("the extension server that knows {group}/{version}"), &[kind]));
     }
 }
 
-/// Puts into `served` what is missing there and is served all the same, of the kinds that are watched already: an API
-/// server that starts lists its kinds one after the other, and has their objects before. A kind is gone when its objects
-/// are asked for and nobody knows them. Any other answer leaves it where it is: a kind taken for gone takes all its
-/// objects along.
+/// Adds to `served` the already watched kinds that discovery omits but that can still be listed: a starting API server
+/// serves objects before its discovery is complete. A kind is gone only if listing it returns 404. Any other response
+/// keeps it, since dropping a kind drops all its objects.
 ///
 /// # Errors
-/// When there is no answer.
+/// When the API server doesn't respond.
 pub(super) async fn keep_those_that_answer(
     client: &Client,
     served: &mut Served,
@@ -114,7 +113,7 @@ fn asked() -> BTreeSet<(&'static str, &'static str)> {
     optional.flat_map(|watched| watched.versions.iter().map(|version| (watched.group, *version))).collect()
 }
 
-/// What to watch where these kinds are: everywhere, or in `namespaces` if there are any.
+/// Plans the watches for the served kinds: in `namespaces`, or cluster-wide if that is empty.
 pub(super) fn plan(served: &Served, namespaces: &[Arc<str>]) -> Plan {
     let mut plan = Plan::default();
     let mut missing: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
@@ -140,7 +139,7 @@ pub(super) fn plan(served: &Served, namespaces: &[Arc<str>]) -> Plan {
     plan
 }
 
-/// The best version in which a kind is there.
+/// The most preferred version in which a kind is served.
 fn best(watched: &Watched, served: &Served) -> Option<&'static str> {
     let there = |version: &&&'static str| {
         served.get(&(watched.group, **version)).is_some_and(|plurals| plurals.contains(watched.plural))

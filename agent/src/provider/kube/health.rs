@@ -1,4 +1,4 @@
-//! How the watches fare, said once when it changes and not with every attempt.
+//! The health of the watches, logged when it changes rather than on every attempt.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -9,27 +9,27 @@ use tracing::{info, warn};
 
 use super::source::Source;
 
-/// What keeps a watch from going on.
+/// Why a watch fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Trouble {
     /// There is no answer from the API server.
     Unreachable(String),
     /// The API server doesn't know the kind: its CRD is gone.
     NoSuchKind,
-    /// What the watch goes on from is too old: it has to list everything.
+    /// The watch's `resourceVersion` is too old: it has to relist.
     Expired,
     /// The API server can't stream lists.
     NoStreaming,
-    /// We may not.
+    /// We are not authenticated or lack RBAC permission (401 or 403).
     Forbidden(String),
-    /// The API server can't at the moment: it is too busy, or broken where this kind is concerned.
+    /// The API server is overloaded, or fails for this kind (429 or 5xx).
     Failing(String),
-    /// The API server says something else.
+    /// Any other error from the API server.
     Refused(String),
 }
 
 impl Trouble {
-    /// What an error of a watch means. `streaming` says whether the watch was to begin with a streamed list.
+    /// Classifies a watch error. `streaming` is whether the watch was to begin with a streamed list.
     pub(super) fn of(error: &WatchError, streaming: bool) -> Self {
         let client = match error {
             WatchError::InitialListFailed(error)
@@ -41,7 +41,7 @@ impl Trouble {
         Self::of_answer(client, streaming)
     }
 
-    /// What an error of one request means.
+    /// Classifies the error of one request.
     pub(super) fn of_answer(error: &ClientError, streaming: bool) -> Self {
         match error {
             ClientError::Api(status) => Self::of_status(status.code, &status.message, streaming),
@@ -53,7 +53,7 @@ impl Trouble {
         match code {
             404 => Self::NoSuchKind,
             410 => Self::Expired,
-            // 400 and 422 from servers that don't know how, 500 from those whose storage is too old for it.
+            // 400 and 422 from servers without streamed lists, 500 from those whose storage is too old for them.
             400 | 422 | 500 if streaming => Self::NoStreaming,
             401 | 403 => Self::Forbidden(message.to_owned()),
             429 | 500.. => Self::Failing(format!("{message} ({code})")),
@@ -62,7 +62,7 @@ impl Trouble {
     }
 }
 
-/// What an error came from in the end: what is around it only says which part of the client passed it on.
+/// The root cause of an error; the outer errors only name the client layers it passed through.
 fn cause(error: &dyn std::error::Error) -> String {
     let mut innermost = error;
     while let Some(source) = innermost.source() {
@@ -71,7 +71,7 @@ fn cause(error: &dyn std::error::Error) -> String {
     innermost.to_string()
 }
 
-/// How all watches fare. Clones speak of the same watches.
+/// The health of all watches. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Health(Arc<Mutex<State>>);
 
@@ -82,7 +82,7 @@ struct State {
 }
 
 impl Health {
-    /// The API server doesn't answer. One line for all watches.
+    /// Records that the API server is unreachable. Logs one line for all watches.
     fn unreachable(&self, why: &str) {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if !std::mem::replace(&mut state.unreachable, true) {
@@ -90,7 +90,7 @@ impl Health {
         }
     }
 
-    /// The API server answers.
+    /// Records that the API server is reachable.
     fn reached(&self) {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if std::mem::replace(&mut state.unreachable, false) {
@@ -98,7 +98,7 @@ impl Health {
         }
     }
 
-    /// A watch can't go on.
+    /// Records that a watch fails.
     pub(super) fn trouble(&self, source: &Source, trouble: Trouble) {
         if let Trouble::Unreachable(why) = &trouble {
             return self.unreachable(why);
@@ -106,7 +106,7 @@ impl Health {
         self.reached();
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let is_known = match &trouble {
-            // The words may be others at each attempt, and those of one kind share their fate.
+            // The message may differ on each attempt, and all watches of one kind fail together.
             Trouble::Failing(_) => state.is_failing(source.kind),
             trouble => state.troubles.get(source) == Some(trouble),
         };
@@ -116,7 +116,7 @@ impl Health {
         state.troubles.insert(source.clone(), trouble);
     }
 
-    /// A watch goes on.
+    /// Records that a watch works.
     pub(super) fn well(&self, source: &Source) {
         self.reached();
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);

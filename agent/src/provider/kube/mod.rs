@@ -1,8 +1,8 @@
-//! Objects from a cluster: every kind is watched, and every change becomes a new set of objects.
+//! The Kubernetes provider: watches every kind, and publishes a new set of objects on every change.
 //!
-//! `registry` says what is watched, `discovery` which of it there is, `supervisor` keeps a `watch` running for each;
-//! `decode` reads objects, `store` makes one set of them, `secrets` says which Secrets are to be read, `reader` reads
-//! them, `publish` hands everything on.
+//! `registry` lists the kinds, `discovery` finds which are served, and `supervisor` keeps a `watch` running for each.
+//! `decode` decodes objects, `store` merges them into one set, `secrets` decides which Secrets to fetch, `reader`
+//! fetches them, and `publish` publishes the result.
 
 mod decode;
 mod discovery;
@@ -41,7 +41,7 @@ use reader::Reader;
 use store::Store;
 use supervisor::Supervisor;
 
-/// How many events wait for the store at most; watches wait then, and the API server with them.
+/// The capacity of the store's event queue. When it is full, the watches block, and so does the API server's stream.
 const QUEUE: usize = 256;
 
 /// What is watched.
@@ -54,23 +54,23 @@ pub struct WatchSettings {
 }
 
 impl WatchSettings {
-    /// The namespaces that are named, and the labels they are to have.
+    /// The configured namespaces and the namespace label selector.
     fn scope(&self) -> (Vec<Arc<str>>, Option<LabelSelector>) {
         let namespaces = self.file.watched_namespaces().iter().map(|name| Arc::from(name.as_str()));
         (namespaces.collect(), self.file.watched_labels().cloned())
     }
 
-    /// The Secrets that the configuration refers to, which no object does.
+    /// The Secrets that are referenced by the configuration rather than by objects.
     fn secrets(&self) -> BTreeSet<ObjectKey> {
-        // What is wrong with it was said at the start.
+        // Errors in this configuration were already reported at startup.
         let servers = Server::all(&self.file, &self.controller_namespace).unwrap_or_default();
         let tls = servers.into_iter().filter_map(|server| server.tls);
         tls.flat_map(|tls| [tls.authority].into_iter().chain(tls.identity)).collect()
     }
 }
 
-/// Watches as some of `tasks`, until `stop`. The first value is there when every kind that exists has been listed once; then each change,
-/// or burst of changes, is one. What translation doesn't need of objects goes into `seen`.
+/// Runs the watches in `tasks`, until `stop`. Publishes the first value once every served kind has been listed, then
+/// one per change or burst of changes. Versions and statuses, which translation doesn't need, go into `seen`.
 pub fn start(
     client: Client,
     settings: WatchSettings,

@@ -1,4 +1,5 @@
-//! From events to sets of objects: the first change goes out at once, bursts go out as one, and nobody waits for quiet.
+//! Turns events into sets of objects. A change is published at once and a burst as one set, without waiting for events
+//! to stop.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,13 +13,13 @@ use super::reader::Reader;
 use super::store::{Event, Store};
 use crate::provider::Loaded;
 
-/// How long changes are gathered after the first: long enough for what comes together, short enough for nobody to notice.
+/// How long changes are batched after the first: long enough to catch related changes, too short to be noticed.
 const GATHER: Duration = Duration::from_millis(3);
-/// After how long it is said what is being waited for.
+/// How long to wait before logging what the initial sync still lacks.
 const SAY_WHAT_IS_MISSING: Duration = Duration::from_secs(10);
 
-/// Publishes what `store` makes of the events until `stop`, and has `reader` read what the store asks for. Nothing is
-/// published before the store is complete.
+/// Applies events to `store` and publishes its objects until `stop`; `reader` fetches the Secrets that the store needs.
+/// Nothing is published before the store is complete.
 pub(super) async fn run(
     mut events: mpsc::Receiver<Event>,
     mut store: Store,
@@ -54,7 +55,7 @@ pub(super) async fn run(
                 break;
             }
         }
-        // A kind that comes later was empty before, so that nobody has to wait for its list.
+        // Only the first publication waits for all lists: a kind that appears later had no objects before.
         if !complete && !store.is_complete() {
             continue;
         }
@@ -67,7 +68,7 @@ pub(super) async fn run(
     }
 }
 
-/// Has the Secrets read that something refers to.
+/// Starts fetching the referenced Secrets.
 fn read_secrets(store: &mut Store, reader: &Reader) {
     for (key, version) in store.secrets_to_read() {
         reader.read(key, version);
@@ -83,7 +84,7 @@ fn say_missing(store: &Store) {
     warn!("nothing is served yet: still to be listed: {missing}");
 }
 
-/// Says what is new to say about the objects.
+/// Logs new errors about the objects.
 fn report(before: Option<&Loaded>, now: &Loaded) {
     let before = before.map(|before| &before.errors);
     if before.is_some_and(|before| Arc::ptr_eq(before, &now.errors)) {

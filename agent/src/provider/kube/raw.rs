@@ -1,4 +1,4 @@
-//! An object as it comes from the API server: a tree. It always decodes, so that one that is broken stops nothing.
+//! An untyped object from the API server. It always deserializes, so that a malformed object can't stop a watch.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -8,7 +8,7 @@ use kube::core::{ApiResource, DynamicResourceScope, PartialObjectMeta};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-/// The tree, and of its metadata what watches need.
+/// The object as JSON, and the metadata that watches need.
 #[derive(Clone)]
 pub(super) struct Raw {
     metadata: ObjectMeta,
@@ -18,13 +18,13 @@ pub(super) struct Raw {
 impl From<PartialObjectMeta<Self>> for Raw {
     fn from(object: PartialObjectMeta<Self>) -> Self {
         let metadata = object.metadata;
-        // Metadata that came as JSON can be written as such.
+        // Metadata that was parsed from JSON always serializes.
         let value = serde_json::json!({ "metadata": serde_json::to_value(&metadata).unwrap_or_default() });
         Self { metadata, value }
     }
 }
 
-/// There are Secrets among them, so only the name is shown.
+/// Shows only the name, since the object may be a Secret.
 impl fmt::Debug for Raw {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Raw").field("name", &self.metadata.name).finish_non_exhaustive()

@@ -26,13 +26,13 @@ use super::store::Event;
 const AT_ONCE: usize = 16;
 /// How long to wait after a failure.
 const PAUSE: Duration = Duration::from_millis(500);
-/// How long one may take.
+/// The timeout for one read.
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// Reads Secrets and tells the store.
+/// Fetches Secrets and sends them to the store.
 pub(super) struct Reader {
     client: Client,
-    /// The store's inbox, which ends when the watches do.
+    /// The store's event channel; weak, so that it closes when the watches end.
     events: mpsc::WeakSender<Event>,
     room: Arc<Semaphore>,
     health: Health,
@@ -43,7 +43,7 @@ impl Reader {
         Self { client, events, room: Arc::new(Semaphore::new(AT_ONCE)), health: Health::default() }
     }
 
-    /// Begins to read a Secret that is known in `version`. The store hears of it either way, and asks again.
+    /// Starts fetching a Secret last seen at `version`. The store gets an event even on failure, and then retries.
     pub(super) fn read(&self, key: ObjectKey, version: Version) {
         let Some(watched) = WATCHED.iter().find(|watched| watched.kind == Secret::KIND) else { return };
         let (client, events, health) = (self.client.clone(), self.events.clone(), self.health.clone());
@@ -61,8 +61,7 @@ impl Reader {
     }
 }
 
-/// The Secrets that `objects` refer to and that `known` doesn't have, as far as they exist: nobody read them, since nothing
-/// referred to them.
+/// Fetches the existing Secrets that `objects` refer to and that `known` lacks because nothing referred to them before.
 pub async fn unread_secrets(client: &Client, objects: &[AnyObject], known: &Resources) -> Vec<AnyObject> {
     let Some(watched) = WATCHED.iter().find(|watched| watched.kind == Secret::KIND) else { return Vec::new() };
     let named = objects.iter().flat_map(|object| named_by(object, ObjectKind::Secret));
@@ -76,7 +75,7 @@ pub async fn unread_secrets(client: &Client, objects: &[AnyObject], known: &Reso
     futures::stream::iter(read).buffer_unordered(AT_ONCE).filter_map(std::future::ready).collect().await
 }
 
-/// One Secret; `None` where there is no answer, or none by this name any more, which the watch will tell.
+/// Fetches one Secret; `None` if the request fails or the Secret was deleted, which the watch will report.
 async fn read(client: &Client, watched: &Watched, key: &ObjectKey, health: &Health) -> Option<Decoded> {
     let source = Source { kind: watched.kind, extension: None, namespace: Some(Arc::clone(&key.namespace)) };
     let api = watched.api::<Raw>(client, watched.fixed_version()?, &source);
@@ -87,7 +86,7 @@ async fn read(client: &Client, watched: &Watched, key: &ObjectKey, health: &Heal
         }
         Err(error) => {
             match Trouble::of_answer(&error, false) {
-                // The watches say so.
+                // The watches already report this.
                 Trouble::Unreachable(_) => {}
                 trouble => health.trouble(&source, trouble),
             }

@@ -28,8 +28,8 @@ fn watched(row: ObjectKind) -> Watched {
     Watched { row, group, kind, extension, plural, namespaced, versions, presence, status, fields, by_name, trim }
 }
 
-/// How a kind is watched that only extension servers know. The configuration names it, so it is kept as long as the program
-/// runs.
+/// How to watch an extension server's kind. The configuration names it, so the result is leaked to last as long as the
+/// program.
 pub(super) fn for_extension(known: &GroupVersionKind, plural: &str, namespaced: bool) -> &'static Watched {
     let keep = |text: String| -> &'static str { Box::leak(text.into_boxed_str()) };
     let GroupVersionKind { group, version, kind } = known;
@@ -49,7 +49,7 @@ pub(super) fn for_extension(known: &GroupVersionKind, plural: &str, namespaced: 
     }))
 }
 
-/// Whether objects of a kind can be missing.
+/// Whether a kind can be missing from a cluster.
 fn presence(row: ObjectKind) -> Presence {
     match (row, row.names().group) {
         (ObjectKind::ServiceImport | ObjectKind::ClusterTrustBundle, _) => Presence::Foreign,
@@ -62,12 +62,12 @@ fn presence(row: ObjectKind) -> Presence {
     }
 }
 
-/// Most Secrets of most clusters are nothing a Gateway could refer to: releases of helm and tokens. The API server
-/// leaves them out. Of the others the content is read where something refers to them.
+/// A field selector that excludes Helm releases and tokens, which are most of a cluster's Secrets and of no use to a
+/// Gateway. The data of other Secrets is fetched only when they are referenced.
 const GATEWAY_SECRETS: &str = "type!=helm.sh/release.v1,type!=kubernetes.io/service-account-token,\
                                type!=bootstrap.kubernetes.io/token";
 
-/// The one ConfigMap that every namespace has, and that isn't what a policy refers to.
+/// A field selector that excludes the one ConfigMap every namespace has, which policies don't refer to.
 const CONFIG_MAPS: &str = "metadata.name!=kube-root-ca.crt";
 
 /// How objects of one kind are watched.
@@ -78,11 +78,11 @@ pub(super) struct Watched {
     pub(super) group: &'static str,
     /// Kind, as in a manifest.
     pub(super) kind: &'static str,
-    /// Set for kinds that only extension servers know: what the keys of their objects begin with.
+    /// For extension servers' kinds: the prefix of their objects' keys.
     pub(super) extension: Option<&'static str>,
     /// Plural, as in a URL.
     pub(super) plural: &'static str,
-    /// Whether objects are in namespaces.
+    /// Whether the kind is namespaced.
     pub(super) namespaced: bool,
     /// The versions it is read in, best first.
     pub(super) versions: &'static [&'static str],
@@ -90,15 +90,15 @@ pub(super) struct Watched {
     pub(super) presence: Presence,
     /// Whether we write statuses of it, which are kept in [`Seen`](super::Seen).
     pub(super) status: bool,
-    /// Which objects the API server shall give: a field selector.
+    /// The field selector of the watch.
     pub(super) fields: Option<&'static str>,
-    /// Whether the watch tells of metadata alone.
+    /// Whether the watch is metadata-only.
     pub(super) by_name: bool,
-    /// Takes out what nobody reads.
+    /// Removes unused fields.
     pub(super) trim: Option<fn(&mut Value)>,
 }
 
-/// Whether a kind is there.
+/// When a cluster has a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Presence {
     /// Every API server has it.
@@ -107,19 +107,19 @@ pub(super) enum Presence {
     GatewayApi,
     /// It comes with our CRDs.
     EnvoyGateway,
-    /// It is there or not, and neither is worth a word.
+    /// Optional: its absence isn't reported.
     Optional,
-    /// The same, and it belongs to others: if we may not watch it, it is as if it weren't there.
+    /// Optional, and owned by another project: without permission to watch it, it is treated as absent.
     Foreign,
 }
 
 impl Watched {
-    /// The version it is watched in, where it depends on nothing: kinds every API server has.
+    /// The version to watch without discovery, for kinds that every API server has.
     pub(super) fn fixed_version(&self) -> Option<&'static str> {
         (self.presence == Presence::Always).then_some(self.versions).and_then(|versions| versions.first().copied())
     }
 
-    /// Its objects in `version`, where `source` watches them: whole, or of `K` what that type asks for.
+    /// The API for its objects in `version`, in the scope of `source`. `K` selects full objects or only metadata.
     pub(super) fn api<K>(&self, client: &Client, version: &str, source: &Source) -> Api<K>
     where
         K: Resource<DynamicType = ApiResource, Scope = DynamicResourceScope>,
@@ -142,7 +142,7 @@ impl Watched {
     }
 }
 
-/// How the API server is asked for objects of a kind; `group` is empty for the core group.
+/// The API resource of a kind; `group` is empty for the core group.
 #[must_use]
 pub fn api_resource(group: &str, version: &str, kind: &str, plural: &str) -> ApiResource {
     ApiResource {
@@ -154,8 +154,8 @@ pub fn api_resource(group: &str, version: &str, kind: &str, plural: &str) -> Api
     }
 }
 
-/// Takes out of an EndpointSlice which pods and nodes are behind it, and when it changed last: a rolling update would be
-/// twice as many changes.
+/// Removes an EndpointSlice's pod and node references and change timestamps, which would double the number of changes
+/// in a rolling update.
 fn unread_of_slices(slice: &mut Value) {
     if let Some(metadata) = slice.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.remove("annotations");
@@ -169,18 +169,18 @@ fn unread_of_slices(slice: &mut Value) {
     }
 }
 
-/// Takes out of a Secret's metadata all but its name: people write whole Secrets into annotations.
+/// Removes all of a Secret's metadata except name and namespace: annotations can hold copies of whole Secrets.
 fn unread_of_secrets(secret: &mut Value) {
     if let Some(metadata) = secret.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.retain(|field, _| field == "name" || field == "namespace");
     }
 }
 
-/// The keys of ConfigMaps that somebody looks for.
+/// The well-known ConfigMap keys that translation reads.
 const CONFIG_MAP_KEYS: &[&str] = &["ca.crt", "ca.crl", "jwks", "lua", "response.body"];
 
-/// Empties the values of a ConfigMap that nobody reads: those under other keys than the known ones and the first, which
-/// counts where no known one is there. Most ConfigMaps of a cluster are about something else, and large.
+/// Empties a ConfigMap's unused values: all except those of the well-known keys and of the first key, which is the
+/// fallback. Most ConfigMaps in a cluster are unrelated, and large.
 fn unread_of_config_maps(map: &mut Value) {
     let Some(data) = map.get_mut("data").and_then(Value::as_object_mut) else { return };
     let first = data.keys().min().cloned();

@@ -1,5 +1,5 @@
-//! Most Secrets of a cluster are none of our business. They are watched by name alone, and the content is read of those
-//! that an object of ours refers to: a state machine that says which.
+//! A state machine that decides which Secrets to fetch. Most of a cluster's Secrets are irrelevant, so only metadata is
+//! watched, and data is fetched only for the Secrets that our objects refer to.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -7,26 +7,26 @@ use gateway_shared::api::kubernetes::metadata::ObjectKey;
 
 use crate::provider::Identity;
 
-/// A version of an object, as the API server writes it.
+/// An object's `resourceVersion`.
 pub(super) type Version = Box<str>;
 
-/// Which Secrets there are, who refers to them, and which were read.
+/// Which Secrets exist, which objects refer to them, and which were fetched.
 #[derive(Debug, Default)]
 pub(super) struct Secrets {
-    /// What each object refers to; one that refers to nothing isn't here.
+    /// The Secrets each object refers to; objects without references are omitted.
     named: HashMap<Identity, BTreeSet<ObjectKey>>,
-    /// By how many objects each Secret is referred to, whether it exists or not.
+    /// The reference count of each Secret, whether it exists or not.
     references: HashMap<ObjectKey, usize>,
-    /// Those that exist.
+    /// The Secrets that exist.
     existing: HashMap<ObjectKey, Existing>,
-    /// Those whose last version is to be read.
+    /// The Secrets whose latest version has to be fetched.
     due: BTreeSet<ObjectKey>,
 }
 
 /// What is known of a Secret.
 #[derive(Debug)]
 struct Existing {
-    /// Its last version.
+    /// Its latest version.
     version: Version,
     /// The version whose content we have.
     read: Option<Version>,
@@ -35,7 +35,7 @@ struct Existing {
 }
 
 impl Secrets {
-    /// Takes in what an object refers to now. Returns those that exist and that nobody refers to any more.
+    /// Sets the Secrets an object refers to. Returns the existing Secrets that are no longer referenced at all.
     pub(super) fn refer(&mut self, object: Identity, names: BTreeSet<ObjectKey>) -> Vec<ObjectKey> {
         if self.named.get(&object).map_or(names.is_empty(), |before| *before == names) {
             return Vec::new();
@@ -71,7 +71,8 @@ impl Secrets {
         self.refer(object.clone(), all);
     }
 
-    /// A Secret exists in this version. Says whether its content counts, which is or will be read.
+    /// Records that a Secret exists at this version. Returns whether it is referenced, so that its data is or will be
+    /// fetched.
     pub(super) fn exists(&mut self, key: &ObjectKey, version: Version) -> bool {
         let existing = self.existing.entry(key.clone()).or_insert_with(|| Existing {
             version: Version::default(),
@@ -89,7 +90,7 @@ impl Secrets {
         self.due.remove(key);
     }
 
-    /// What is to be read now, each in the version we know, and isn't yet being read.
+    /// The Secrets to fetch now, each with its latest known version, except those already being fetched.
     pub(super) fn ask(&mut self) -> Vec<(ObjectKey, Version)> {
         let mut keys = Vec::new();
         for key in &self.due {
@@ -101,14 +102,16 @@ impl Secrets {
         keys
     }
 
-    /// Reading a Secret that was known in the version `asked` gave this one, or nothing. Says whether its content counts.
+    /// Records the result of a fetch started at version `asked`: the `version` it returned, or `None`. Returns whether
+    /// to use the data.
     pub(super) fn was_read(&mut self, key: &ObjectKey, asked: &Version, version: Option<Version>) -> bool {
-        // What was read of one that has been deleted since, and made anew, says nothing.
+        // Ignore the result if the Secret was deleted and recreated meanwhile.
         let existing = self.existing.get_mut(key).filter(|existing| existing.asked.as_ref() == Some(asked));
         let Some(existing) = existing else { return false };
         existing.asked = None;
         let Some(version) = version.filter(|_| self.references.contains_key(key)) else { return false };
-        // It may be newer than what we were told. Where more was told meanwhile it may be older, and is read again.
+        // The result may be newer than the watch. If the watch advanced meanwhile it may be older, and is fetched
+        // again.
         if existing.version == *asked {
             existing.version.clone_from(&version);
         }
@@ -117,22 +120,22 @@ impl Secrets {
         true
     }
 
-    /// Whether each of these was read, or doesn't exist. What the others hold isn't known, which is not the same as missing.
+    /// Whether each of these Secrets was fetched or doesn't exist. One that isn't fetched yet is unknown, not missing.
     pub(super) fn are_read(&self, names: &BTreeSet<ObjectKey>) -> bool {
         names.iter().all(|key| self.existing.get(key).is_none_or(|existing| existing.read.is_some()))
     }
 
-    /// Whether a Secret that somebody refers to exists and wasn't read yet.
+    /// Whether a referenced Secret exists and hasn't been fetched yet.
     pub(super) fn any_unread(&self) -> bool {
         self.due.iter().any(|key| self.existing.get(key).is_some_and(|existing| existing.read.is_none()))
     }
 
-    /// Those that exist.
+    /// The Secrets that exist.
     pub(super) fn keys(&self) -> impl Iterator<Item = &ObjectKey> {
         self.existing.keys()
     }
 
-    /// Looks whether a Secret is to be read.
+    /// Updates whether a Secret is due to be fetched.
     fn look(&mut self, key: &ObjectKey) {
         let existing = self.existing.get(key).filter(|_| self.references.contains_key(key));
         if existing.is_some_and(|existing| existing.read.as_ref() != Some(&existing.version)) {

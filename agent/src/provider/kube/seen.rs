@@ -1,4 +1,4 @@
-//! What the cluster says of an object beside what translation reads: its version, and the status it has now.
+//! A cache of the parts of objects that translation doesn't read: `resourceVersion` and current status.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
@@ -10,13 +10,12 @@ use tokio::sync::Notify;
 
 use crate::provider::Identity;
 
-/// The objects our watches know, with the statuses they have in the cluster: what a status writer compares with, and
-/// where it finds the entries of other controllers. Clones look at the same.
+/// The watched objects' current statuses in the cluster. The status writer compares with them, and finds other
+/// controllers' entries in them. Clones share the same cache.
 ///
-/// Only kinds that we write statuses of are here (the registry says which). A change of a status changes
-/// nothing but this: it makes no new set of objects and no translation. The watches are behind the API server: an object
-/// that isn't here may exist all the same, so ask the API server before giving one up, and read the object anew when a
-/// write conflicts.
+/// It holds only kinds whose status we write (see the registry). A status change updates only this cache: it causes no
+/// new set of objects and no translation. The watches lag behind the API server, so an object that isn't here may still
+/// exist. Query the API server before treating one as gone, and reread the object when a write conflicts.
 #[derive(Clone, Debug, Default)]
 pub struct Seen(Arc<RwLock<Objects>>);
 
@@ -25,25 +24,25 @@ struct Objects {
     by_kind: HashMap<&'static str, HashMap<ObjectKey, Entry>>,
     /// The version each kind is watched in.
     versions: HashMap<&'static str, &'static str>,
-    /// The same of kinds that only extension servers know, with their plurals, by what the keys of their objects begin with.
+    /// The version and plural of extension servers' kinds, by the prefix of their objects' keys.
     extensions: HashMap<&'static str, (&'static str, &'static str)>,
-    /// Who is told of changes.
+    /// The subscribers to changes.
     listeners: Vec<Weak<Changed>>,
 }
 
-/// The objects whose statuses changed and that nobody has looked at since.
+/// The objects whose status changed since the subscriber last took them.
 #[derive(Debug, Default)]
 struct Changed {
     objects: Mutex<HashSet<Identity>>,
     more: Notify,
 }
 
-/// Hears of every object whose status changes, whoever changed it.
+/// A subscription to status changes, whoever made them.
 #[derive(Debug)]
 pub struct SeenChanges(Arc<Changed>);
 
 impl SeenChanges {
-    /// Waits until there are any, and takes them: each object once, however often it changed.
+    /// Waits for changed objects and takes them: each object once, however often it changed.
     pub async fn next(&mut self) -> HashSet<Identity> {
         loop {
             let more = self.0.more.notified();
@@ -59,13 +58,13 @@ impl SeenChanges {
 /// One object as our watches saw it last.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SeenObject {
-    /// The version the API server gave it.
+    /// Its `resourceVersion`.
     pub resource_version: Box<str>,
     /// Its status as JSON text; empty where it has none. [`SeenObject::status`] reads it.
     status: Box<[u8]>,
 }
 
-/// Text takes a tenth of the memory of a tree, and there are thousands.
+/// JSON text takes a tenth of the memory of a parsed value, and there are thousands of entries.
 type Entry = SeenObject;
 
 impl SeenObject {
@@ -82,7 +81,7 @@ impl SeenObject {
         serde_json::from_slice(&self.status).ok()
     }
 
-    /// The latest generation that `controller` says something of in the status.
+    /// The latest generation that `controller` has observed, according to the status.
     #[must_use]
     pub fn observed_by(&self, controller: &str) -> Option<i64> {
         serde_json::from_slice::<Observed>(&self.status).ok()?.by(controller)
@@ -121,21 +120,20 @@ impl Seen {
         self.0.write().unwrap_or_else(PoisonError::into_inner).versions.insert(kind, version);
     }
 
-    /// The version and plural in which an object can be written that only extension servers know; `None` if its kind isn't
-    /// watched.
+    /// The version and plural for writing an object of an extension server's kind; `None` if the kind isn't watched.
     #[must_use]
     pub fn extension(&self, key: &ObjectKey) -> Option<(&'static str, &'static str)> {
         let objects = self.0.read().unwrap_or_else(PoisonError::into_inner);
         objects.extensions.iter().find(|(prefix, _)| key.name.starts_with(**prefix)).map(|(_, names)| *names)
     }
 
-    /// Notes how a kind is watched that only extension servers know.
+    /// Records the version and plural in which an extension server's kind is watched.
     pub fn extension_watched_in(&self, prefix: &'static str, version: &'static str, plural: &'static str) {
         let mut objects = self.0.write().unwrap_or_else(PoisonError::into_inner);
         objects.extensions.insert(prefix, (version, plural));
     }
 
-    /// Tells of every change from now on.
+    /// Subscribes to all status changes from now on.
     #[must_use]
     pub fn changes(&self) -> SeenChanges {
         let changed = Arc::<Changed>::default();
@@ -145,7 +143,7 @@ impl Seen {
         SeenChanges(changed)
     }
 
-    /// Takes in what an object looks like now. Tests of readers use it, too.
+    /// Stores an object's current version and status. Tests of readers use it, too.
     pub fn put(&self, kind: &'static str, key: ObjectKey, object: SeenObject) {
         let mut objects = self.0.write().unwrap_or_else(PoisonError::into_inner);
         let of_kind = objects.by_kind.entry(kind).or_default();

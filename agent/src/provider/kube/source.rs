@@ -1,4 +1,4 @@
-//! What one watch is about.
+//! The identity of one watch.
 
 use std::sync::Arc;
 
@@ -9,20 +9,20 @@ use gateway_shared::api::kubernetes::metadata::ObjectKey;
 pub(super) struct Source {
     /// Kind, as in a manifest.
     pub(super) kind: &'static str,
-    /// Set for kinds that only extension servers know: what the keys of their objects begin with.
+    /// For extension servers' kinds: the prefix of their objects' keys.
     pub(super) extension: Option<&'static str>,
     /// The namespace; `None` for all of them.
     pub(super) namespace: Option<Arc<str>>,
 }
 
 impl Source {
-    /// Whether it gives the object `key`, if that is of its kind.
+    /// Whether this watch covers the object `key`, assuming it is of the watch's kind.
     pub(super) fn covers(&self, key: &ObjectKey) -> bool {
         self.namespace.as_ref().is_none_or(|namespace| *namespace == key.namespace)
             && self.extension.is_none_or(|prefix| key.name.starts_with(prefix))
     }
 
-    /// What the kind is called where people read it.
+    /// The kind's name for messages.
     pub(super) fn name(&self) -> &'static str {
         self.extension.map_or(self.kind, |prefix| prefix.trim_end_matches('/'))
     }

@@ -1,4 +1,4 @@
-//! What all watches said, as one set of objects: a state machine of plain calls.
+//! Merges the events of all watches into one set of objects: a synchronous state machine.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
@@ -20,40 +20,40 @@ use super::seen::Seen;
 use super::source::Source;
 use crate::provider::{Identity, Loaded};
 
-/// What the objects come from, in messages.
+/// The origin of the objects, as named in messages.
 const CLUSTER: &str = "the cluster";
 
-/// What happened.
+/// An input to the store.
 #[derive(Debug)]
 pub(super) enum Event {
-    /// These watches run from now on and no others; what is missing is said in the findings.
+    /// The full set of watches from now on, and findings about missing CRDs.
     Planned(BTreeSet<Source>, Vec<Finding>),
-    /// A watch lists everything from the beginning.
+    /// A watch starts to list or relist.
     Restarted(Source),
     /// An object is in that list.
     Listed(Source, Decoded),
     /// The list is complete.
     ListedAll(Source),
-    /// There will be no list: nothing is lost without this kind.
+    /// There will be no list: stop waiting for this watch.
     Forgone(Source),
     /// An object is new or has changed.
     Changed(Source, Decoded),
     /// An object is gone.
     Deleted(Source, ObjectKey),
-    /// This Secret, known in this version, was read; `None` where that came to nothing.
+    /// The result of fetching a Secret last seen at this version; `None` if the fetch failed.
     Read(ObjectKey, Version, Option<Decoded>),
 }
 
-/// Which namespaces count.
+/// The namespace selector and the namespaces it selects.
 #[derive(Debug)]
 struct Selection {
     selector: LabelSelector,
-    /// Its own infrastructure a control plane sees whatever is selected.
+    /// The control plane's own namespace, whose infrastructure objects are always included.
     controller_namespace: Arc<str>,
     selected: BTreeSet<Arc<str>>,
 }
 
-/// The kinds that count in the control plane's own namespace, selected or not.
+/// The kinds that are included from the control plane's own namespace even if it isn't selected.
 const INFRASTRUCTURE: &[&str] = &["Service", "EndpointSlice", "ConfigMap", "Secret"];
 
 impl Selection {
@@ -64,19 +64,19 @@ impl Selection {
     }
 }
 
-/// The objects of all watches. An object that comes again as it was keeps its place in memory, so that translation sees
-/// it equal at no cost, and nothing is published.
+/// The objects of all watches. An object that arrives unchanged keeps its allocation, so that translation can compare
+/// it by pointer, and nothing is published.
 #[derive(Debug)]
 pub(super) struct Store {
     resources: Resources,
     selection: Option<Selection>,
     /// Objects of namespaces that aren't selected.
     aside: BTreeMap<Identity, AnyObject>,
-    /// The watches that run; `None` before it is known which kinds there are.
+    /// The running watches; `None` until discovery has finished.
     planned: Option<BTreeSet<Source>>,
-    /// Those that have listed everything once.
+    /// The watches that have finished their initial list.
     complete: BTreeSet<Source>,
-    /// What the lists that are under way have named so far.
+    /// The keys received so far by each list in progress.
     listing: BTreeMap<Source, HashSet<ObjectKey>>,
     faults: BTreeMap<Identity, Finding>,
     errors: Arc<[Finding]>,
@@ -84,7 +84,7 @@ pub(super) struct Store {
     origins: Arc<BTreeMap<Identity, crate::provider::Origin>>,
     seen: Seen,
     secrets: Secrets,
-    /// Objects that refer to a Secret that exists and isn't read yet: what they were before goes on until it is.
+    /// Objects that refer to an existing Secret that isn't fetched yet. Their previous version is used until it is.
     waiting: BTreeMap<Identity, Waiting>,
 }
 
@@ -96,14 +96,15 @@ struct Waiting {
 }
 
 impl Store {
-    /// An empty store. Without a selector objects of every namespace count.
+    /// An empty store. Without a selector, objects of every namespace are included.
     pub(super) fn new(selector: Option<LabelSelector>, controller_namespace: &str, seen: Seen) -> Self {
         let selection = selector.map(|selector| Selection {
             selector,
             controller_namespace: controller_namespace.into(),
             selected: BTreeSet::new(),
         });
-        // Every login refers to the one, every call of a service of ours to the other, and nobody names them.
+        // No object names these Secrets, but every OIDC login needs the first, and every call to one of our services
+        // the second.
         let mut secrets = Secrets::default();
         for name in [OIDC_HMAC_SECRET, PROXY_SECRET] {
             let key = ObjectKey::new(controller_namespace, name);
@@ -126,25 +127,25 @@ impl Store {
         }
     }
 
-    /// Has these Secrets read, though no object refers to them.
+    /// Requests these Secrets even though no object refers to them.
     pub(super) fn also_needs(&mut self, secrets: BTreeSet<ObjectKey>) {
         for key in secrets {
             self.secrets.refer((Secret::KIND, key.clone()), BTreeSet::from([key]));
         }
     }
 
-    /// Whether every kind that exists has been listed once: before that nothing may be published, for what isn't known
-    /// yet would look as if it were gone.
+    /// Whether every served kind has been listed once. Nothing may be published before that, since objects not yet
+    /// listed would look deleted.
     pub(super) fn is_complete(&self) -> bool {
         self.planned.as_ref().is_some_and(|planned| planned.is_subset(&self.complete)) && !self.secrets.any_unread()
     }
 
-    /// Whether it is known which kinds there are.
+    /// Whether discovery has finished.
     pub(super) const fn is_planned(&self) -> bool {
         self.planned.is_some()
     }
 
-    /// The watches that are still to list everything once.
+    /// The watches that haven't finished their initial list.
     pub(super) fn missing(&self) -> impl Iterator<Item = &Source> {
         self.planned.iter().flatten().filter(|source| !self.complete.contains(*source))
     }
@@ -154,7 +155,7 @@ impl Store {
         self.secrets.ask()
     }
 
-    /// Everything, as it is now.
+    /// The current objects, errors and warnings.
     pub(super) fn loaded(&self) -> Loaded {
         Loaded {
             resources: Arc::new(self.resources.clone()),
@@ -166,7 +167,7 @@ impl Store {
         }
     }
 
-    /// Takes in what happened. Tells whether [`Store::loaded`] or [`Store::is_complete`] may give something else now.
+    /// Applies an event. Returns whether [`Store::loaded`] or [`Store::is_complete`] may have changed.
     pub(super) fn apply(&mut self, event: Event) -> bool {
         match event {
             Event::Planned(sources, missing) => self.plan(sources, missing),
@@ -188,13 +189,13 @@ impl Store {
                 let version = decoded.as_ref().map(|decoded| decoded.version.clone());
                 let counts = self.secrets.was_read(&key, &asked, version);
                 let Some(decoded) = decoded.filter(|_| counts) else { return false };
-                // That it was the last one to be read is a change, too.
+                // Fetching the last outstanding Secret is a change, too.
                 self.place(Secret::KIND, decoded.key, decoded.result) | self.settle() | !self.secrets.any_unread()
             }
         }
     }
 
-    /// Forgets what came from watches that no longer run: their kind is gone.
+    /// Sets the running watches, and drops the objects of watches that stopped because their kind is gone.
     fn plan(&mut self, sources: BTreeSet<Source>, missing: Vec<Finding>) -> bool {
         let before = self.planned.replace(sources).unwrap_or_default();
         let planned = self.planned.clone().unwrap_or_default();
@@ -213,7 +214,7 @@ impl Store {
         changed
     }
 
-    /// What was known and isn't in the list is gone: it was deleted while nobody watched.
+    /// Finishes a list. Cached objects that it didn't contain were deleted while the watch was down, and are removed.
     fn finish_list(&mut self, source: Source) -> bool {
         let Some(listed) = self.listing.remove(&source) else { return false };
         let mut changed = false;
@@ -225,7 +226,7 @@ impl Store {
         changed | self.complete.insert(source)
     }
 
-    /// The objects a watch gave, whatever became of them.
+    /// The keys of all objects from a watch, including those that are unselected, invalid or waiting.
     fn known(&self, source: &Source) -> BTreeSet<ObjectKey> {
         let first = (source.kind, ObjectKey::new("", ""));
         fn of<'a, T>(map: &'a BTreeMap<Identity, T>, first: &Identity) -> impl Iterator<Item = ObjectKey> + use<'a, T> {
@@ -240,13 +241,14 @@ impl Store {
         keys.chain(others).chain(unread).filter(|key| source.covers(key)).collect()
     }
 
-    /// Puts an object in the place of what it was before. One that can't be read leaves that where it is.
+    /// Adds or updates an object. If it can't be decoded, its previous version stays.
     fn put(&mut self, kind: &'static str, decoded: Decoded) -> bool {
         let Decoded { key, seen, version, secrets, result } = decoded;
         if let Some(seen) = seen {
             self.seen.put(kind, key.clone(), seen);
         }
-        // What is watched of a Secret is its name. It is there once it is read, and then stays as it is until it is read anew.
+        // Only a Secret's metadata is watched. A referenced Secret is added once it is fetched, and stays unchanged
+        // until the next fetch.
         if kind == Secret::KIND && self.secrets.exists(&key, version) {
             return false;
         }
@@ -257,13 +259,13 @@ impl Store {
             let forsaken = self.refer(identity.clone(), secrets);
             return self.place(kind, identity.1, Ok(object)) | forsaken;
         }
-        // It still needs those it referred to before.
+        // Its previous version still needs the Secrets it referred to.
         self.secrets.refer_also(&identity, &secrets);
         self.waiting.insert(identity, Waiting { object, secrets });
         false
     }
 
-    /// Puts the objects in their place that have waited for a Secret, where they need no longer.
+    /// Stores the waiting objects whose Secrets are no longer outstanding.
     fn settle(&mut self) -> bool {
         let ready = |waiting: &Waiting| self.secrets.are_read(&waiting.secrets);
         let ready: Vec<Identity> =
@@ -278,7 +280,7 @@ impl Store {
         changed
     }
 
-    /// Takes in which Secrets an object refers to now. What those hold that nobody refers to any more is forgotten.
+    /// Sets the Secrets an object refers to, and drops the data of Secrets that are no longer referenced.
     fn refer(&mut self, object: Identity, secrets: BTreeSet<ObjectKey>) -> bool {
         let forsaken = self.secrets.refer(object, secrets);
         forsaken
@@ -286,7 +288,7 @@ impl Store {
             .fold(false, |changed, key| changed | self.place(Secret::KIND, key.clone(), Ok(unread(&key))))
     }
 
-    /// Puts an object, or what is wrong with it, where it counts.
+    /// Stores an object, setting it aside if its namespace isn't selected, or records its fault.
     fn place(&mut self, kind: &'static str, key: ObjectKey, result: Result<AnyObject, Fault>) -> bool {
         let object = match result {
             Ok(object) => object,
@@ -304,11 +306,11 @@ impl Store {
         changed | self.select(kind, &key)
     }
 
-    /// Takes an object out.
+    /// Removes an object.
     fn take(&mut self, kind: &'static str, key: &ObjectKey) -> bool {
         self.seen.remove(kind, key);
         let identity = (kind, key.clone());
-        // Fleets go on with an EnvoyProxy that is gone while Gateways name it.
+        // Keep a deleted EnvoyProxy's Secrets: fleets keep using it while Gateways refer to it.
         let forsaken = kind != EnvoyProxy::KIND && self.refer(identity.clone(), BTreeSet::new());
         self.waiting.remove(&identity);
         self.aside.remove(&identity);
@@ -351,8 +353,7 @@ impl Store {
         true
     }
 
-    /// After something happened to the object `key`: if it is a Namespace that is selected now and wasn't before, or the
-    /// other way round, its objects count or don't.
+    /// If the changed object `key` is a Namespace that became selected or unselected, includes or excludes its objects.
     fn select(&mut self, kind: &str, key: &ObjectKey) -> bool {
         let Some(selection) = self.selection.as_mut().filter(|_| kind == Namespace::KIND) else { return false };
         let namespace = &key.name;

@@ -1,4 +1,4 @@
-//! Keeps one watch running for every kind there is, and notices kinds that come and go.
+//! Keeps a watch running for every served kind, and detects kinds that are added or removed.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -26,31 +26,31 @@ use super::store::Event;
 use super::watch::{REFUSALS, Watch};
 use crate::cluster::watching;
 
-/// How often it is asked which kinds there are, while changes of CRDs are seen.
+/// The discovery interval while the watch on CRDs works.
 const SELDOM: Duration = Duration::from_mins(1);
-/// How often, while they aren't, because we may not watch CRDs.
+/// The discovery interval while it doesn't, for lack of permission to watch CRDs.
 const OFTEN: Duration = Duration::from_secs(5);
-/// How often after a CRD has changed, or without an answer: what the API server says about kinds lags behind its CRDs.
+/// The discovery interval after an error or a CRD change: the API server's discovery lags behind its CRDs.
 const SOON: Duration = Duration::from_secs(1);
-/// How many times it is asked soon after a CRD has changed.
+/// How many times discovery is repeated at the short interval after a CRD change.
 const TIMES: u32 = 5;
 /// From this minor version on API servers stream lists, unless it is switched off.
 const STREAMS_LISTS: u32 = 32;
 
-/// Asking which kinds there are fares like a watch of their definitions.
+/// Discovery errors are reported as those of a watch on CRDs.
 const KINDS: Source = Source { kind: "CustomResourceDefinition", extension: None, namespace: None };
 
-/// Who keeps the watches running.
+/// Keeps the watches running.
 pub(super) struct Supervisor {
     /// The API server.
     pub(super) client: Client,
     /// The namespaces to watch; all of them if none is named.
     pub(super) namespaces: Vec<Arc<str>>,
-    /// Where it is noted which versions are watched.
+    /// Records which versions are watched.
     pub(super) seen: Seen,
     /// The store.
     pub(super) events: mpsc::Sender<Event>,
-    /// The kinds that only extension servers know, and how those are watched that were found.
+    /// The extension servers' kinds, each with how to watch it once it is discovered.
     pub(super) extensions: BTreeMap<GroupVersionKind, Option<&'static Watched>>,
     running: BTreeMap<Source, Running>,
     streaming: bool,
@@ -95,7 +95,7 @@ impl Supervisor {
         }
     }
 
-    /// Asks again and again which kinds there are, and watches those.
+    /// Repeats discovery, and watches the kinds it finds.
     async fn keep(&mut self, sees_crds: &AtomicBool) {
         let mut soon = 0_u32;
         let mut known_version = false;
@@ -131,7 +131,8 @@ impl Supervisor {
         discovery::keep_those_that_answer(&self.client, &mut served, running).await?;
         let mut plan = discovery::plan(&served, &self.namespaces);
         for (known, watched) in &mut self.extensions {
-            // What is watched once stays so: its watch knows better when its objects are gone.
+            // A kind that was discovered once stays watched: its watch is the better source for when its objects are
+            // gone.
             if watched.is_none() {
                 *watched = discovery::of_extension(&self.client, known).await?;
             }
@@ -158,10 +159,10 @@ impl Supervisor {
         for (source, Running { watched: _, version, task }) in stopped {
             info!(kind = source.kind, version, "this kind is no longer watched in this version");
             task.abort();
-            // Nothing it still says may come after what is said now.
+            // Wait for it to end, so that none of its events arrives after the new plan.
             drop(task.await);
         }
-        // The first time there is something to say even if there is nothing to watch.
+        // The first plan must be sent even if there is nothing to watch.
         if !unchanged || self.running.is_empty() {
             for finding in &missing {
                 info!("{}", finding.message);
@@ -196,8 +197,8 @@ impl Supervisor {
     }
 }
 
-/// Asks to look again whenever one of our CRDs changes, or one whose name ends with one of `groups`. `seen` says whether changes
-/// are seen.
+/// Triggers discovery when one of our CRDs changes, or one whose name ends with one of `groups`. Sets `seen` to whether
+/// this watch works.
 async fn watch_crds(client: Client, groups: Vec<String>, discover: Arc<Notify>, seen: Arc<AtomicBool>) {
     let ours: Vec<String> = WATCHED.iter().map(Watched::crd).collect();
     let api: Api<PartialObjectMeta<CustomResourceDefinition>> = Api::all(client);

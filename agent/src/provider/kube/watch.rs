@@ -1,4 +1,4 @@
-//! One watch: what the API server says of a kind, told to the store, for ever and through all errors.
+//! One watch: forwards a kind's events from the API server to the store, retrying on every error.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -19,15 +19,15 @@ use super::source::Source;
 use super::store::Event;
 use crate::cluster::watching::{self, Retries, follow};
 
-/// How many refusals in a row mean that a namespace can't be read, and not that an API server that has just started hasn't
-/// read its roles yet: more than ten seconds.
+/// How many consecutive authorization errors (more than ten seconds' worth) mean that a namespace can't be read, rather
+/// than that a starting API server hasn't loaded its RBAC roles yet.
 pub(super) const REFUSALS: u32 = 10;
 
-/// What is said then.
+/// The warning for a namespace that can't be read.
 const UNREADABLE: &str = "this namespace can't be read, so what is in it has no effect until it can: take it out of \
                           provider.kubernetes.watch.namespaces if it is gone, or give our service account its rights there";
 
-/// The store is no longer there: the agent ends.
+/// The store is gone because the agent is shutting down.
 struct Gone;
 
 /// A watch of one kind, everywhere or in one namespace.
@@ -38,15 +38,15 @@ pub(super) struct Watch {
     pub(super) watched: &'static Watched,
     /// In which version.
     pub(super) version: &'static str,
-    /// Where, and as whom the store knows us.
+    /// The watch's scope, and its identity in the store.
     pub(super) source: Source,
-    /// Whether lists are to be streamed, until one can't be.
+    /// Whether to use streamed lists, until one fails.
     pub(super) streaming: bool,
-    /// Where troubles are told.
+    /// Where errors are reported.
     pub(super) health: Health,
-    /// Asks which kinds there are.
+    /// Triggers discovery.
     pub(super) discover: Arc<Notify>,
-    /// After how many refusals in a row a namespace is given up.
+    /// After how many consecutive authorization errors the store stops waiting for a namespace.
     pub(super) patience: u32,
     /// The store.
     pub(super) events: mpsc::Sender<Event>,
@@ -63,7 +63,7 @@ impl Watch {
             while let Some(item) = stream.next().await {
                 let error = match item {
                     Ok(event) => {
-                        // That a list begins says nothing: nobody has been asked yet.
+                        // `Init` proves nothing: it is emitted before any request is made.
                         if !matches!(event, watcher::Event::Init) {
                             self.health.well(&self.source);
                             refusals = 0;
@@ -77,8 +77,8 @@ impl Watch {
                 };
                 let trouble = Trouble::of(&error, streaming);
                 refusals = if matches!(trouble, Trouble::Forbidden(_)) { refusals.saturating_add(1) } else { 0 };
-                // What was listed before goes on. Otherwise one namespace that is gone, and our rights there with it, would
-                // hold up all others for ever.
+                // Stop waiting for this list; objects listed earlier stay. Otherwise one deleted namespace, whose RBAC
+                // went with it, would block all others forever.
                 let gives_up = refusals == self.patience && self.source.namespace.is_some();
                 if gives_up {
                     warn!(kind = self.watched.kind, namespace = self.source.namespace.as_deref(), "{UNREADABLE}");
@@ -111,7 +111,7 @@ impl Watch {
         if streaming { config.streaming_lists() } else { config }
     }
 
-    /// Tells the store.
+    /// Sends an event to the store.
     async fn tell(&self, event: watcher::Event<Raw>) -> Result<(), Gone> {
         let source = self.source.clone();
         let event = match event {
@@ -138,7 +138,7 @@ impl Watch {
         Ok(())
     }
 
-    /// Tells of a trouble, and says what to do.
+    /// Reports an error, and returns what to do next.
     fn report(&self, trouble: Trouble) -> Next {
         let next = match &trouble {
             Trouble::NoStreaming => {
@@ -167,7 +167,7 @@ fn whole(event: watcher::Event<PartialObjectMeta<Raw>>) -> watcher::Event<Raw> {
     }
 }
 
-/// What to do after a trouble.
+/// What to do after an error.
 enum Next {
     /// Try the same again.
     GoOn,

@@ -1,8 +1,8 @@
 //! Listeners that take over each other's addresses.
 //!
-//! Envoy refuses a listener whose address another one has, even if a change for that one stands in the same response:
-//! the old version listens until the new one is warm. So one that moves away is removed first, in the response with
-//! those that take its place, and added again right after.
+//! Envoy rejects a listener whose address another one has, even if the same response changes that other one: its old
+//! version keeps listening until the new one is warm. So a listener that moves away is first removed, in the same
+//! response as those that take its address, and added again right after.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,13 +14,13 @@ use prost::Message as _;
 /// What has to happen before listeners can be sent.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Moves {
-    /// Those that are removed first, and sent after that.
+    /// Listeners that are removed first and sent again afterwards.
     pub(super) leave_first: Vec<Arc<str>>,
-    /// Those that wait, each with the one whose address they are to take, for which nothing can be sent now.
+    /// Listeners that must wait, each with the listener that holds its address and can't be updated yet.
     pub(super) wait: Vec<(Arc<str>, Arc<str>)>,
 }
 
-/// What `updates` and `removals` of listeners do to a proxy that has `known`.
+/// Finds the address conflicts that listener `updates` and `removals` cause on a proxy that has `known`.
 pub(super) fn moves(known: &TypeTable, updates: &[Arc<Resource>], removals: &[Arc<str>]) -> Moves {
     let mut moves = Moves::default();
     if updates.is_empty() || known.is_empty() {

@@ -1,4 +1,4 @@
-//! The incremental dialect: requests name what comes and goes, responses carry what changed.
+//! Delta (incremental) xDS: requests subscribe and unsubscribe names, responses carry only what changed.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -18,7 +18,7 @@ use crate::xds::protocol::stream::{Event, Stream};
 /// The number of the field `name` of a `RouteConfiguration`.
 const ROUTE_CONFIGURATION_NAME: u32 = 1;
 
-/// Takes in one request about `kind`.
+/// Handles one request for `kind`.
 pub fn on_request(
     stream: &mut Stream,
     kind: ResourceType,
@@ -39,8 +39,8 @@ pub fn on_request(
         if let Some(snapshot) = &snapshot {
             state.recognise(snapshot.table.of(kind));
         }
-        // Envoy forgets how often connecting failed only when a message comes: a proxy that has everything gets an empty
-        // one, or each silent end of a stream would double how long it stays away after the next (up to 30 s).
+        // Envoy resets its reconnect backoff only on receiving a message, so an up-to-date proxy gets an empty
+        // response. Otherwise each stream that ends without one would double its next reconnect delay (up to 30 s).
         state.owes_answer = state.subscription.is_wildcard();
     } else if shift.wildcard_began {
         state.owes_answer = true;
@@ -66,7 +66,8 @@ pub fn on_request(
     Some(stream.answer(kind, &request.response_nonce, error, now))
 }
 
-/// What the client says it has. Its content is known only if it is the one we would send ([`TypeState::recognise`]).
+/// A placeholder for a resource the client reports having. Its content is known only if its version is the one we would
+/// send ([`TypeState::recognise`]).
 ///
 /// [`TypeState::recognise`]: crate::xds::protocol::stream::TypeState::recognise
 fn held_by_client(name: &str, version: &str) -> Resource {
@@ -95,11 +96,12 @@ pub fn response(push: &Push) -> DeltaDiscoveryResponse {
     }
 }
 
-/// The resource as both dialects carry it.
+/// The resource as an `Any`, for both Delta and SotW.
 pub(super) fn any(kind: ResourceType, resource: &Resource) -> Any {
     let mut value = resource.body.to_vec();
     if kind == ResourceType::Route {
-        // Route configurations under several names share a body. Of a field that stands there twice, the last one counts.
+        // Route configurations with different names share a body. Append the name: in protobuf, a field's last
+        // occurrence wins.
         string::encode(ROUTE_CONFIGURATION_NAME, &resource.name.to_string(), &mut value);
     }
     Any { type_url: kind.type_url().to_owned(), value }

@@ -13,7 +13,7 @@ pub struct Hold {
     pub removal: bool,
     /// What it waits for.
     pub because: Because,
-    /// When the wait ends at the latest; `None`: with a change of content only.
+    /// When the wait ends at the latest; `None` if only a content change ends it.
     pub until: Option<Instant>,
 }
 
@@ -28,11 +28,11 @@ pub enum Because {
     NotReplacedYet(ResourceType),
     /// The proxy rejected the replacement of this resource, and goes on using what is to be removed.
     StillUsed(ResourceType, Arc<str>),
-    /// The proxy reconnected a moment ago and hasn't said yet what it has.
+    /// The proxy has just reconnected and hasn't reported all its resources yet.
     JustReconnected,
     /// A removal of listeners goes out together with additions, which are waiting.
     AdditionsWait,
-    /// This listener has the address, and the proxy can't be told yet to move it.
+    /// The named listener holds the address, and the update that moves it can't be sent yet.
     AddressInUse(Arc<str>),
 }
 

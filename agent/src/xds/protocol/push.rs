@@ -17,7 +17,8 @@ use crate::xds::protocol::hold::{Because, Hold};
 use crate::xds::protocol::references::mentioned;
 use crate::xds::protocol::stream::{Dialect, Flight, Item, Stream, TypeState, Usage};
 
-/// After a proxy came back, how long removals wait for it to say all it has: it asks for one type after the other.
+/// How long removals wait after a reconnect for the proxy to report all its resources: it requests one type after
+/// another.
 const RESUME_PAUSE: Duration = Duration::from_secs(2);
 
 /// A response to send.
@@ -31,7 +32,7 @@ pub struct Push {
     pub version_info: String,
     /// Resources to send (in SotW all of them for listeners and clusters).
     pub resources: Vec<Arc<Resource>>,
-    /// Names to take away (Delta only).
+    /// Names to remove (Delta only).
     pub removals: Vec<Arc<str>>,
 }
 
@@ -40,11 +41,12 @@ pub struct Push {
 struct Gate {
     /// Clusters that listeners and routes must not rely on yet.
     unready: BTreeMap<Arc<str>, (Because, Instant)>,
-    /// A wait of all removals.
+    /// A hold on all removals.
     removals: Option<(Because, Option<Instant>)>,
-    /// What the proxy still uses because it rejected the replacement: blocks removal of what these mention.
+    /// Old versions the proxy still uses because it rejected their replacement. Resources they mention can't be
+    /// removed.
     still_used: Vec<Usage>,
-    /// Clusters that are to be removed, and when the wait for their removal ends: their endpoints stay as long.
+    /// Clusters that are being removed, with the deadline of that wait. Their endpoints are kept until then.
     leaving: BTreeMap<Arc<str>, Option<Instant>>,
     /// The route configurations that the proxy has, where a listener may need another one.
     routes: Option<TypeTable>,
@@ -72,7 +74,7 @@ impl Stream {
         self.types.values().map(|state| state.dirty.len()).sum()
     }
 
-    /// Decides what of `kind` can go out now, and notes it as under way.
+    /// Decides which changes of `kind` can be sent now, and records them as in flight.
     fn push(&mut self, kind: ResourceType, now: Instant) -> Option<Push> {
         let snapshot = Arc::clone(self.snapshot.as_ref()?);
         let state = self.types.get_mut(&kind)?;
@@ -89,7 +91,7 @@ impl Stream {
         let state = self.types.get_mut(&kind)?;
         let (mut updates, mut removals) = state.sort(kind, &snapshot, &gate, dialect);
         if kind == ResourceType::Listener && !removals.is_empty() && state.held.values().any(|hold| !hold.removal) {
-            // One listener may take over the address of another: they change places in one response.
+            // One listener may take over another's address, so the removal and the addition go in one response.
             for name in removals.drain(..) {
                 let until = state.held.values().filter_map(|hold| hold.until).min();
                 state.held.insert(name, Hold { removal: true, because: Because::AdditionsWait, until });
@@ -104,12 +106,12 @@ impl Stream {
             return None;
         }
         let push = self.commit(kind, snapshot.table.of(kind), updates, removals, now);
-        // They come back at their new addresses.
+        // The listeners that were removed first are sent again, at their new addresses.
         self.types.get_mut(&kind)?.dirty.extend(left);
         push
     }
 
-    /// Notes `updates` and `removals` as under way and makes the response of them.
+    /// Records `updates` and `removals` as in flight and builds the response.
     fn commit(
         &mut self,
         kind: ResourceType,
@@ -164,9 +166,9 @@ impl Stream {
         Some(Push { kind, nonce, version_info, resources, removals })
     }
 
-    /// Envoy builds a changed cluster anew and waits until its endpoints are *sent*, though it asked for them long ago
-    /// and they may not have changed: they go again right behind it. (Envoy 1.39 otherwise leaves such a cluster
-    /// unacknowledged for its whole fetch time-out of 15 s; with this it takes milliseconds.)
+    /// Envoy rebuilds a changed cluster and waits until its endpoints are *sent*, even if it subscribed long ago and
+    /// they haven't changed. So they are resent right after the cluster. (Otherwise Envoy 1.39 leaves the cluster
+    /// unacknowledged for its whole fetch timeout of 15 s; with this it takes milliseconds.)
     fn send_endpoints_of(&mut self, clusters: &[Arc<Resource>]) {
         let Some(snapshot) = &self.snapshot else { return };
         let Some(endpoints) = self.types.get_mut(&ResourceType::Endpoints) else { return };
@@ -181,9 +183,9 @@ impl Stream {
         }
     }
 
-    /// The proxy spoke of `kind` for the first time. A proxy that comes back is sent clusters before it says which
-    /// endpoints it has, and waits for them all the same. It acknowledges no cluster while one is warming, so those that
-    /// are not acknowledged are all that can be waiting.
+    /// Handles the proxy's first request for `kind`. A reconnecting proxy is sent clusters before it reports which
+    /// endpoints it has, and still waits for their endpoints. It ACKs no cluster while one is warming, so only
+    /// unacknowledged clusters can be waiting.
     pub(super) fn catch_up(&mut self, kind: ResourceType) {
         let clusters = self.types.get(&ResourceType::Cluster).filter(|_| kind == ResourceType::Endpoints);
         let sent = clusters.into_iter().flat_map(|state| &state.in_flight).flat_map(|flight| &flight.items);
@@ -224,7 +226,7 @@ impl Stream {
         (now < until).then_some((Because::JustReconnected, Some(until)))
     }
 
-    /// The clusters that the proxy is yet to lose, or was told to and has not acknowledged.
+    /// The clusters whose removal is not yet sent, or sent and not yet acknowledged.
     fn leaving(&self, snapshot: &Snapshot, now: Instant) -> BTreeMap<Arc<str>, Option<Instant>> {
         let mut leaving = BTreeMap::new();
         let Some(clusters) = self.types.get(&ResourceType::Cluster) else { return leaving };
@@ -240,22 +242,22 @@ impl Stream {
         leaving
     }
 
-    /// Whether changes of `kind` are waiting or under way, within the limit.
+    /// Whether changes of `kind` are pending, or in flight within the hold limit.
     fn unsettled(&self, kind: ResourceType, now: Instant) -> Option<(Because, Option<Instant>)> {
         let state = self.types.get(&kind)?;
         let flights = state.in_flight.iter().map(|flight| flight.sent_at + self.behaviour.hold_limit);
         let until = flights.filter(|until| now < *until).max();
-        // What is dirty is either sent in this very round or held, and then its own wait ends some time.
+        // A dirty resource is either sent in this round, or held until its own wait ends.
         (until.is_some() || !state.dirty.is_empty()).then_some((Because::NotReplacedYet(kind), until))
     }
 
-    /// The clusters nobody should be sent to yet.
+    /// The clusters that traffic must not be routed to yet.
     fn unready(&self, snapshot: &Snapshot, now: Instant) -> BTreeMap<Arc<str>, (Because, Instant)> {
         let mut unready = BTreeMap::new();
         let Some(clusters) = self.types.get(&ResourceType::Cluster) else { return unready };
         let limit = self.behaviour.hold_limit;
-        // Envoy acknowledges no cluster while any of them is warming. Once one hangs, its silence says nothing about
-        // the others any more, and the acknowledgement of their endpoints has to do.
+        // Envoy ACKs no cluster while any is warming. Once one is stuck, a missing ACK proves nothing about the others,
+        // so the ACK of their endpoints is used instead.
         let hangs = clusters.in_flight.iter().any(|flight| now >= flight.sent_at + limit);
         for flight in &clusters.in_flight {
             let until = flight.sent_at + limit;
@@ -269,8 +271,8 @@ impl Stream {
                 }
             }
         }
-        // One of these was rejected, and the others come in a moment. Nobody waits for the one that is to blame: requests
-        // to it fail, while every other change of the route configuration counts.
+        // One of these suspects was rejected, and the others are resent shortly. Once identified, the rejected cluster
+        // is not waited for: requests to it fail, but all other changes to the route configuration take effect.
         let suspects = clusters.suspects.iter().flat_map(|group| group.names.iter().map(|name| (name, group.since)));
         for (name, since) in suspects {
             if now < since + limit && clusters.known.get(name).is_none() {
@@ -293,7 +295,7 @@ impl Stream {
     }
 }
 
-/// How responses of a type look in a dialect.
+/// The form of a type's responses in Delta or SotW.
 struct Shape {
     delta: bool,
     /// Every response carries all resources.
@@ -308,8 +310,8 @@ impl Shape {
 }
 
 impl TypeState {
-    /// Splits what is dirty into what can be sent now, what can be removed now, and what is held; drops what needs
-    /// nothing.
+    /// Splits the dirty resources into updates and removals that can be sent now, and changes that are held. Clears
+    /// those that need no change.
     fn sort(
         &mut self,
         kind: ResourceType,
@@ -342,7 +344,8 @@ impl TypeState {
                 (None, None) => {
                     self.rejected.remove(&name);
                     if asked && dialect == Dialect::Delta {
-                        // "There is no such resource", so that the proxy doesn't wait for it until its time-out.
+                        // Report that the resource doesn't exist, so that the proxy doesn't wait for it until its
+                        // timeout.
                         removals.push(name);
                     } else {
                         self.settle(&name);
@@ -353,8 +356,8 @@ impl TypeState {
         (updates, removals)
     }
 
-    /// Takes out of `updates` the listeners that have to be removed first, since others take their addresses, and returns
-    /// their names; those whose address isn't left yet are held.
+    /// Removes from `updates` the listeners that must be removed first because others take their addresses, and returns
+    /// their names. Listeners whose address isn't free yet are held.
     fn clear_addresses(&mut self, updates: &mut Vec<Arc<Resource>>, removals: &[Arc<str>]) -> Vec<Arc<str>> {
         let Moves { leave_first, wait } = moves(&self.known, updates, removals);
         for (name, holder) in wait {
@@ -366,8 +369,8 @@ impl TypeState {
         leave_first
     }
 
-    /// Keeps suspects out of `updates` as long as there is something else to send, and then leaves one group of them,
-    /// so that a second rejection can only be about that group.
+    /// Keeps suspects out of `updates` while there is anything else to send, then lets one group through, so that a
+    /// second rejection can only be about that group.
     fn set_suspects_apart(&mut self, updates: &mut Vec<Arc<Resource>>, no_removals: bool, dialect: Dialect) {
         self.suspects.retain(|group| group.names.iter().any(|name| self.dirty.contains(name)));
         if self.suspects.is_empty() {
@@ -375,7 +378,7 @@ impl TypeState {
         }
         let suspect = |it: &Arc<Resource>| self.suspects.iter().position(|group| group.names.contains(&it.name));
         let others = updates.iter().any(|it| suspect(it).is_none()) || !no_removals;
-        // A SotW client answers the latest response only, so two groups must not be under way together.
+        // A SotW client answers only the latest response, so two groups must not be in flight together.
         let turn = updates.iter().filter_map(suspect).min();
         let turn = turn.filter(|_| !others && (dialect == Dialect::Delta || self.in_flight.is_empty()));
         updates.retain(|it| suspect(it).is_none_or(|group| Some(group) == turn));
@@ -392,7 +395,8 @@ impl TypeState {
 }
 
 impl Gate {
-    /// `replaces`: the proxy has an older version, which serves until this one can.
+    /// The hold on an update, if any. `replaces` is whether the proxy has an older version, which serves until this one
+    /// can.
     fn holds_update(
         &self,
         snapshot: &Snapshot,
@@ -404,7 +408,7 @@ impl Gate {
             return None;
         }
         let wait = |clusters: Names| clusters.iter().find_map(|name| self.unready.get(name)).cloned();
-        // A listener that asks for other routes gives up waiting for them after a while, and then has none.
+        // A listener that refers to a new route configuration times out waiting for it, and then has no routes.
         let wait_of_routes = || {
             let has = self.routes.as_ref().filter(|_| replaces)?;
             let new = snapshot.routes_of(resource).into_iter().filter(|it| has.get(&it.name).is_none());

@@ -1,4 +1,4 @@
-//! What a rejection (NACK) says: which of the resources in the response Envoy names, and what became of the others.
+//! Parses a rejection (NACK): which of the response's resources Envoy names, and whether it applied the others.
 
 use std::sync::Arc;
 
@@ -14,13 +14,13 @@ pub struct Verdict {
     pub rest_applied: bool,
 }
 
-/// How Envoy begins when it went through a response one by one (`cds_api_helper.cc`, `lds_api.cc`).
+/// The prefixes of Envoy's error when it processed a response resource by resource (`cds_api_helper.cc`, `lds_api.cc`).
 const ONE_BY_ONE: [&str; 2] = ["Error adding/updating cluster(s) ", "Error adding/updating listener(s) "];
 
-/// How Envoy ends a text of more than 4,096 bytes, of which it sends the beginning (`Utility::truncateGrpcStatusMessage`).
+/// The suffix Envoy appends when it truncates an error longer than 4,096 bytes (`Utility::truncateGrpcStatusMessage`).
 const CUT_OFF: &str = "...(truncated)";
 
-/// Reads `text`, Envoy's words on a response that carried `names`.
+/// Parses `text`, Envoy's error message for a response that carried `names`.
 #[must_use]
 pub fn read(text: &str, names: &[Arc<str>]) -> Verdict {
     if let [only] = names {
@@ -28,17 +28,17 @@ pub fn read(text: &str, names: &[Arc<str>]) -> Verdict {
     }
     let list = ONE_BY_ONE.iter().find_map(|start| text.trim_start().strip_prefix(start));
     if let Some(list) = list {
-        // Each entry is `NAME: words`, separated by ", " or a line break; words may contain either.
+        // Each entry is `NAME: message`, separated by ", " or a line break; a message may contain either.
         let guilty: Vec<_> = names.iter().filter(|name| is_entry(list, name)).cloned().collect();
         if !guilty.is_empty() {
-            // Who is missing in half a list may stand in the other half.
+            // A truncated list may omit further rejected resources.
             return Verdict { guilty, rest_applied: !text.ends_with(CUT_OFF) };
         }
     }
     Verdict { guilty: names.iter().filter(|name| is_word(text, name)).cloned().collect(), rest_applied: false }
 }
 
-/// Whether `text` rejects the listener `name` because its port is taken. That may be over at any time.
+/// Whether `text` rejects the listener `name` because its port is in use, which may be temporary.
 #[must_use]
 pub fn lacks_port(text: &str, name: &str) -> bool {
     // Each listener has a line of its own, unless there is only one.
@@ -54,7 +54,7 @@ fn is_entry(list: &str, name: &str) -> bool {
     })
 }
 
-/// Whether `name` stands in `text` and is not a part of a longer name.
+/// Whether `name` occurs in `text` other than as part of a longer name.
 fn is_word(text: &str, name: &str) -> bool {
     let inside_a_name = |c: char| c.is_alphanumeric() || matches!(c, '/' | '-' | '_' | '.');
     !name.is_empty()

@@ -1,5 +1,5 @@
-//! The state-of-the-world dialect: each request lists all that is wanted, responses for listeners and clusters carry
-//! all there is.
+//! State-of-the-world (SotW) xDS: each request lists all subscribed names, and listener and cluster responses carry all
+//! resources.
 
 use std::time::Instant;
 
@@ -10,15 +10,15 @@ use crate::xds::protocol::delta::any;
 use crate::xds::protocol::push::Push;
 use crate::xds::protocol::stream::{Event, Stream};
 
-/// Takes in one request about `kind`.
+/// Handles one request for `kind`.
 pub fn on_request(stream: &mut Stream, kind: ResourceType, request: &DiscoveryRequest, now: Instant) -> Option<Event> {
     let (state, first) = stream.touch(kind);
     let fresh = request.response_nonce.is_empty() || request.response_nonce == state.last_nonce;
     let answered = !request.response_nonce.is_empty() && !first;
     if first || fresh {
         let shift = state.subscription.replace(kind, &request.resource_names);
-        // Who asks by name may have dropped a resource since that version, and want it again (xDS protocol, "ACK/NACK and resource
-        // type instance version").
+        // A client that subscribes by name may have dropped a resource since that version and want it again (xDS
+        // protocol, "ACK/NACK and resource type instance version").
         if !state.subscription.is_wildcard() {
             state.resumes = None;
         } else if first && !request.version_info.is_empty() {
@@ -39,7 +39,7 @@ pub fn on_request(stream: &mut Stream, kind: ResourceType, request: &DiscoveryRe
 }
 
 impl Stream {
-    /// A client that comes back with the version of all there is needs nothing.
+    /// Sends nothing to a client that reconnects with the current version of the whole type.
     fn resume(&mut self, kind: ResourceType) {
         let Some(snapshot) = self.snapshot.clone() else { return };
         if let Some(state) = self.types.get_mut(&kind)

@@ -1,8 +1,9 @@
-//! The protocol of one stream as a state machine without IO: what the proxy asked for, what it has, what is on the way,
-//! what it rejected. Both dialects share it; [`crate::xds::protocol::push`] decides what goes out next.
+//! One stream's protocol as a state machine without IO: what the proxy subscribed to, has and rejected, and what is in
+//! flight. Delta and SotW share it; [`crate::xds::protocol::push`] decides what is sent next.
 //!
-//! The central value is, for each type, `known`: the resources the proxy has once everything under way is accepted. It
-//! is compared with the snapshot only where something changed (`dirty`), so a publication costs what it changed.
+//! The central value is, for each type, `known`: the resources the proxy has once everything in flight is ACKed. It is
+//! compared with the snapshot only where something changed (`dirty`), so a publication's cost is proportional to its
+//! changes.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -35,7 +36,7 @@ pub enum Dialect {
     Sotw,
 }
 
-/// What a request told us.
+/// The ACK or NACK that a request carried.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// The proxy accepted a response.
@@ -51,50 +52,50 @@ pub enum Event {
         kind: ResourceType,
         /// Its version.
         version: String,
-        /// Envoy's words.
+        /// Envoy's error message.
         text: String,
-        /// The resources found guilty; empty while that is still being found out.
+        /// The resources identified as rejected; empty while bisection is still looking for them.
         guilty: Vec<Arc<str>>,
     },
-    /// The request answers a response that is not under way; what it says about it was ignored.
+    /// The request's nonce matches no response in flight; its ACK or NACK was ignored.
     Stale {
         /// The type of the request.
         kind: ResourceType,
     },
 }
 
-/// A resource the proxy rejected: it isn't sent again until its content changes, or what it lacked may be there.
+/// A resource the proxy rejected. It isn't resent until its content changes or the cause may have gone away.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rejected {
     /// The version that was rejected.
     pub version: u64,
     /// When.
     pub at: Instant,
-    /// Envoy's words.
+    /// Envoy's error message.
     pub text: Arc<str>,
-    /// Whether the same is tried again.
+    /// Whether the same version is retried.
     pub retry: Retry,
     /// How often this version was rejected.
     pub times: u32,
 }
 
-/// Whether a rejected resource is sent again though it is the same.
+/// Whether a rejected resource is resent unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retry {
     /// It would be rejected again.
     Never,
-    /// What it lacks may come free: at this time.
+    /// The cause may be temporary: retry at this time.
     At(Instant),
-    /// That time has come.
+    /// The retry is due.
     Due,
 }
 
-/// How long a listener waits for its port before it is tried again; twice as long each time, up to the limit.
+/// The initial and maximum backoff for retrying a listener whose port is in use; it doubles each time.
 const PORT_PAUSE: Duration = Duration::from_secs(1);
 const PORT_PAUSE_LIMIT: Duration = Duration::from_secs(30);
 
 impl Rejected {
-    /// The rejection of `after`, which was rejected `before` times before.
+    /// The rejection of `after`, which had already been rejected `before` times.
     fn new(after: &Resource, text: &Arc<str>, before: u32, now: Instant) -> Self {
         let pause = PORT_PAUSE.saturating_mul(1 << before.min(5)).min(PORT_PAUSE_LIMIT);
         let retry = if rejection::lacks_port(text, &after.name) { Retry::At(now + pause) } else { Retry::Never };
@@ -102,13 +103,13 @@ impl Rejected {
         Self { version: after.version, at: now, text: Arc::clone(text), retry, times }
     }
 
-    /// Whether there is no use in sending `version`.
+    /// Whether `version` is the rejected one and no retry is due.
     pub(super) fn stands_against(&self, version: u64) -> bool {
         self.version == version && self.retry != Retry::Due
     }
 }
 
-/// A response under way.
+/// A response in flight.
 #[derive(Clone, Debug)]
 pub(super) struct Flight {
     pub(super) nonce: String,
@@ -123,11 +124,12 @@ pub(super) struct Item {
     pub(super) name: Arc<str>,
     pub(super) before: Option<Arc<Resource>>,
     pub(super) after: Option<Arc<Resource>>,
-    /// How often the proxy rejected the very same before.
+    /// How often the proxy has already rejected this version.
     pub(super) rejections: u32,
 }
 
-/// Resources of a rejected response that named none of them: sent apart from the rest until the guilty one is found.
+/// Resources from a response whose NACK named none of them. They are resent separately, in halves, until the rejected
+/// one is found.
 #[derive(Clone, Debug)]
 pub(super) struct Suspects {
     pub(super) names: BTreeSet<Arc<str>>,
@@ -138,19 +140,19 @@ pub(super) struct Suspects {
 #[derive(Debug, Default)]
 pub(super) struct TypeState {
     pub(super) subscription: Subscription,
-    /// What the proxy has once all that is under way is accepted.
+    /// The resources the proxy has once everything in flight is ACKed.
     pub(super) known: TypeTable,
     /// Names where `known` may differ from what is wanted.
     pub(super) dirty: BTreeSet<Arc<str>>,
-    /// Names that need an answer even if it is the same as before, or that there is nothing.
+    /// Names that need a response even if the resource is unchanged or doesn't exist.
     pub(super) asked: BTreeSet<Arc<str>>,
-    /// A response is owed even if it is empty (first request for everything).
+    /// A response is owed even if it is empty (first wildcard request).
     pub(super) owes_answer: bool,
     pub(super) in_flight: VecDeque<Flight>,
     pub(super) rejected: BTreeMap<Arc<str>, Rejected>,
     pub(super) suspects: VecDeque<Suspects>,
     pub(super) held: BTreeMap<Arc<str>, Hold>,
-    /// The version with which a SotW client that wants everything came back, until it was compared with a snapshot.
+    /// The version a SotW wildcard client reconnected with, until it has been compared with a snapshot.
     pub(super) resumes: Option<String>,
     pub(super) last_nonce: String,
 }
@@ -160,9 +162,9 @@ pub(super) struct TypeState {
 pub(super) struct Usage {
     pub(super) kind: ResourceType,
     pub(super) name: Arc<str>,
-    /// The version that is used on.
+    /// The version that is still in use.
     pub(super) version: u64,
-    /// `None`: the proxy brought that version along from an earlier stream, and nobody here knows what is in it.
+    /// `None` if the proxy got that version on an earlier stream, so that its content is unknown.
     pub(super) names: Option<Arc<BTreeSet<Arc<str>>>>,
 }
 
@@ -179,21 +181,21 @@ pub struct Stream {
     pub(in crate::xds) behaviour: Behaviour,
     pub(in crate::xds) snapshot: Option<Arc<Snapshot>>,
     pub(super) types: BTreeMap<ResourceType, TypeState>,
-    /// When the proxy came back with resources of an earlier stream, if it did.
+    /// When the proxy reconnected with resources from an earlier stream, if it did.
     pub(super) resumed_at: Option<Instant>,
     pub(super) responses: u64,
-    /// What old versions of rejected resources refer to, as far as somebody had to know.
+    /// A lazily filled cache of what old versions of rejected resources refer to.
     pub(super) usages: Vec<Usage>,
 }
 
 impl Stream {
-    /// A stream on which nothing was said yet.
+    /// A new stream, before any request.
     #[must_use]
     pub const fn new(behaviour: Behaviour) -> Self {
         Self { behaviour, snapshot: None, types: BTreeMap::new(), resumed_at: None, responses: 0, usages: Vec::new() }
     }
 
-    /// The fleet has a new snapshot. Costs what changed, for types that are subscribed to.
+    /// Applies the fleet's new snapshot. The cost is proportional to the changes in subscribed types.
     pub fn on_snapshot(&mut self, snapshot: Arc<Snapshot>) {
         for (kind, state) in &mut self.types {
             let newer = snapshot.table.of(*kind);
@@ -224,7 +226,7 @@ impl Stream {
         self.types.get(&kind).into_iter().flat_map(|state| state.rejected.iter())
     }
 
-    /// Whether a rejection of `kind` is still of interest: something is rejected, or it is being found out what.
+    /// Whether a rejection of `kind` is still current: a resource is rejected, or bisection is still looking for one.
     pub fn is_rejecting(&self, kind: ResourceType) -> bool {
         self.types.get(&kind).is_some_and(|state| {
             let searching = state.suspects.iter().any(|group| !group.names.is_empty()) || !state.in_flight.is_empty();
@@ -240,8 +242,8 @@ impl Stream {
         Some(if state.subscription.is_wildcard() { all } else { state.subscription.names().len() })
     }
 
-    /// The version of `kind` of which the proxy has all it wants, if it does: nothing is under way, waits or was rejected.
-    /// A proxy that comes back with all of it says so without ever acknowledging anything on this stream.
+    /// The current version of `kind`, if the proxy is fully up to date with it: nothing is in flight, held or rejected.
+    /// A proxy that reconnects up to date gets there without any ACK on this stream.
     #[must_use]
     pub fn settled(&self, kind: ResourceType) -> Option<String> {
         let state = self.types.get(&kind)?;
@@ -252,23 +254,23 @@ impl Stream {
         Some(snapshot.table.of(kind).version_info())
     }
 
-    /// Whether nothing is under way and nothing waits to be sent.
+    /// Whether nothing is in flight or waiting to be sent.
     #[must_use]
     pub fn is_quiet(&self) -> bool {
         self.types.values().all(|state| state.in_flight.is_empty() && state.dirty.is_empty())
     }
 
-    /// The state of `kind`, and whether this is the first word about it on this stream.
+    /// The state of `kind`, and whether this is the first request for it on this stream.
     pub(super) fn touch(&mut self, kind: ResourceType) -> (&mut TypeState, bool) {
         let first = !self.types.contains_key(&kind);
         if first {
-            // It brings along names that others may mention.
+            // The new type adds names that other resources may mention.
             self.usages.clear();
         }
         (self.types.entry(kind).or_default(), first)
     }
 
-    /// The subscription changed: what is wanted newly has to be looked at, what is not is forgotten.
+    /// Applies a subscription change: marks newly subscribed names dirty and forgets unsubscribed ones.
     pub(super) fn shift(&mut self, kind: ResourceType, shift: Shift) {
         let Some(state) = self.types.get_mut(&kind) else { return };
         let table = self.snapshot.as_ref().map(|snapshot| snapshot.table.of(kind));
@@ -282,7 +284,8 @@ impl Stream {
         }
         for name in removed {
             if state.subscription.is_wildcard() {
-                // The client can't know whether it is still entitled to this one: tell it again, or that it is gone.
+                // The client can't know whether the wildcard still covers this name: resend the resource, or its
+                // removal.
                 state.asked.insert(Arc::clone(&name));
                 state.dirty.insert(name);
             } else {
@@ -295,7 +298,7 @@ impl Stream {
         state.dirty.extend(added);
     }
 
-    /// A request answers the response `nonce`: it accepts it, or rejects it with `error`.
+    /// Handles an ACK of the response `nonce`, or a NACK if `error` is set.
     pub(super) fn answer(&mut self, kind: ResourceType, nonce: &str, error: Option<&str>, now: Instant) -> Event {
         let dialect = self.behaviour.dialect;
         let Some(state) = self.types.get_mut(&kind) else { return Event::Stale { kind } };
@@ -325,8 +328,8 @@ impl Stream {
 }
 
 impl Stream {
-    /// Envoy judges a secret together with the TLS settings of those who use it. Now that these are others, a rejected one may
-    /// be right.
+    /// Retries rejected secrets. Envoy validates a secret together with the TLS settings that use it, and those may
+    /// have just changed.
     fn offer_secrets_again(&mut self) {
         let Some(secrets) = self.types.get_mut(&ResourceType::Secret) else { return };
         for (name, rejected) in &mut secrets.rejected {
@@ -337,7 +340,7 @@ impl Stream {
 }
 
 impl TypeState {
-    /// Marks what `changes` touches and the client wants.
+    /// Marks the changed resources that the client subscribes to as dirty.
     fn mark<'a>(&mut self, changes: impl Iterator<Item = Change<'a>>) {
         for change in changes {
             let name = match change {
@@ -350,7 +353,8 @@ impl TypeState {
         }
     }
 
-    /// Marks everything in which the client differs from `table`: on its first request, on the first snapshot.
+    /// Marks as dirty everything in which the client differs from `table`; used on its first request and on the first
+    /// snapshot.
     pub(super) fn compare_all(&mut self, table: &TypeTable) {
         if self.resumes.take().is_some_and(|version| version == table.version_info()) {
             self.known = table.clone();
@@ -362,11 +366,11 @@ impl TypeState {
         let known = std::mem::take(&mut self.known);
         self.mark(known.changes(table));
         self.known = known;
-        // Names that exist nowhere still need an answer.
+        // Requested names that don't exist still need a response.
         self.dirty.extend(self.asked.iter().cloned());
     }
 
-    /// The content of what the client brought along from an earlier stream is known where `table` has the same version.
+    /// Fills in the content of resources the client has from an earlier stream, where `table` has the same version.
     pub(super) fn recognise(&mut self, table: &TypeTable) {
         let unknown = self.known.iter().filter(|it| it.body.is_empty());
         let same = |it: &Arc<Resource>| table.get(&it.name).filter(|ours| ours.version == it.version).cloned();
@@ -375,7 +379,7 @@ impl TypeState {
         }
     }
 
-    /// Marks what was rejected for something that may be there by now.
+    /// Marks rejected resources whose retry is due as dirty.
     pub(super) fn try_again(&mut self, now: Instant) {
         for (name, rejected) in &mut self.rejected {
             if matches!(rejected.retry, Retry::At(at) if at <= now) {
@@ -397,7 +401,8 @@ impl TypeState {
         }
     }
 
-    /// The client rejected `flight`: it keeps what it had. Returns the resources it named as the reason.
+    /// Handles a NACK of `flight`: the client keeps what it had. Returns the resources that the NACK names as the
+    /// cause.
     fn reject(&mut self, flight: Flight, text: &str, now: Instant) -> Vec<Arc<str>> {
         let Flight { nonce: _, version: _, sent_at: _, items } = flight;
         let updated: Vec<_> = items.iter().filter(|it| it.after.is_some()).map(|it| Arc::clone(&it.name)).collect();
@@ -417,7 +422,7 @@ impl TypeState {
             }
             let sent_since = self.in_flight.iter().flat_map(|flight| &flight.items).any(|it| it.name == item.name);
             if sent_since {
-                // Its answer is on the way, and decides.
+                // A newer response with this resource is in flight; its ACK or NACK decides.
             } else if let (true, Some(after)) = (is_guilty, &item.after) {
                 let rejected = Rejected::new(after, &text, item.rejections, now);
                 self.rejected.insert(Arc::clone(&item.name), rejected);

@@ -13,20 +13,20 @@ pub const WILDCARD: &str = "*";
 pub struct Subscription {
     wildcard: bool,
     names: BTreeSet<Arc<str>>,
-    /// Whether any name, `*` included, was ever given: from then on an empty list means nothing (SotW).
+    /// Whether any name, `*` included, was ever given: from then on an empty list subscribes to nothing (SotW).
     ever_named: bool,
 }
 
 /// How a subscription changed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Shift {
-    /// Names that were asked for; in Delta also those that had been before.
+    /// Newly subscribed names; in Delta also names that were subscribed again.
     pub added: Vec<Arc<str>>,
-    /// Names that are no longer asked for by name.
+    /// Names that were unsubscribed.
     pub removed: Vec<Arc<str>>,
-    /// All resources are asked for from now on.
+    /// A wildcard subscription began.
     pub wildcard_began: bool,
-    /// They are no longer.
+    /// A wildcard subscription ended.
     pub wildcard_ended: bool,
 }
 
@@ -49,8 +49,8 @@ impl Subscription {
         &self.names
     }
 
-    /// A Delta request: names come and go. `first` is true for the stream's first request of this type; without any
-    /// name it means everything, for the types where Envoy's older clients say it so.
+    /// Applies a Delta request. `first` is true for the stream's first request of this type; without names, that is a
+    /// wildcard subscription for the types that have the legacy wildcard.
     pub fn change(&mut self, kind: ResourceType, first: bool, subscribe: &[String], unsubscribe: &[String]) -> Shift {
         let mut shift = Shift::default();
         let before = self.wildcard;

@@ -1,7 +1,8 @@
-//! What a proxy goes on using because it rejected the replacement: nothing that its old version refers to is removed.
+//! Tracks old resource versions that a proxy keeps using because it rejected their replacement. Nothing they refer to
+//! is removed.
 //!
-//! Which names a resource mentions takes a walk over all of it, so it is found once for each resource, and again only
-//! when there are new names it could mention.
+//! Finding the names a resource mentions takes a full scan of it, so the result is cached, and recomputed only when
+//! there are new names it could mention.
 
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use gateway_shared::xds::table::{Resource, ResourceType};
 use crate::xds::protocol::references::mentioned;
 use crate::xds::protocol::stream::{Stream, Usage};
 
-/// What refers to resources of `kind`.
+/// The types that can refer to resources of `kind`.
 const fn users_of(kind: ResourceType) -> &'static [ResourceType] {
     match kind {
         ResourceType::Cluster => &[ResourceType::Listener, ResourceType::Route],
@@ -21,7 +22,7 @@ const fn users_of(kind: ResourceType) -> &'static [ResourceType] {
 }
 
 impl Stream {
-    /// What keeps resources of `kind` in use.
+    /// The old versions of rejected resources that may keep resources of `kind` in use.
     pub(super) fn usages(&mut self, kind: ResourceType) -> Vec<Usage> {
         let kept = |user: &ResourceType| {
             let state = self.types.get(user);

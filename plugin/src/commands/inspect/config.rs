@@ -1,4 +1,4 @@
-//! `config`: the resources that proxies have, and where they aren't as they should be.
+//! `config`: the resources that proxies have loaded, and how they differ from what is served.
 
 use std::collections::BTreeMap;
 
@@ -25,10 +25,10 @@ const SERVED: [(Resource, ResourceType); 5] = [
     (Resource::Secret, ResourceType::Secret),
 ];
 
-/// Lists what proxies have of one type.
+/// Lists the proxies' resources of one type.
 ///
 /// # Errors
-/// When the question can't be asked: a wrong word, an agent that doesn't answer.
+/// When an argument is invalid, or the agent doesn't respond.
 pub fn run(asked: &Config, printer: &mut Printer<'_>) -> Outcome {
     let Config { resource, gateway: named, scope, diff, agent, output } = asked;
     let (live, named) = (Live::new(agent)?, named.as_deref());
@@ -71,7 +71,8 @@ pub fn run(asked: &Config, printer: &mut Printer<'_>) -> Outcome {
     Ok(exit(&list, *diff))
 }
 
-/// A proxy that doesn't answer is no failure while another one does; where differences are looked for, it may have some.
+/// An unresponsive proxy isn't a failure if another one responds, except with `--diff`, where it might have
+/// differences.
 fn exit(list: &ResourceList, diff: bool) -> Exit {
     match (list.items.is_empty(), list.unknown.is_empty()) {
         (false, _) if diff => Exit::Problem,

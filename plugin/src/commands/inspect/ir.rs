@@ -1,4 +1,4 @@
-//! `ir`: the intermediate representation that a running agent has, or that files become.
+//! `ir`: the intermediate representation, from a running agent or translated from files.
 
 use gateway_shared::explain::facts::Facts;
 use gateway_shared::inspect::representation::representation;
@@ -18,10 +18,10 @@ use crate::render::printer::Printer;
 use crate::render::style::Style;
 use crate::render::yaml;
 
-/// Prints the representation of one Gateway's fleet, or of all.
+/// Prints the IR of one Gateway's fleet, or of all fleets.
 ///
 /// # Errors
-/// When the question can't be asked: files that can't be read, an agent that doesn't answer.
+/// When files can't be read, or the agent doesn't respond.
 pub fn run(asked: &Ir, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
     let Ir { gateway: named, scope, show_secrets, files, agent, output } = asked;
     let (mut document, exit) = if let Some(live) = Live::unless(files, agent)? {

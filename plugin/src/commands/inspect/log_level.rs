@@ -1,4 +1,4 @@
-//! `log-level`: how much proxies log, and more of it for a while.
+//! `log-level`: shows the log levels of proxies, or changes them temporarily.
 
 use std::collections::HashMap;
 
@@ -14,10 +14,10 @@ use crate::exit::{Exit, Failure, Outcome};
 use crate::render::inspect::levels::table;
 use crate::render::printer::Printer;
 
-/// Shows the levels of proxies, after it has changed them where that is asked for.
+/// Changes the proxies' log levels if requested, then shows them.
 ///
 /// # Errors
-/// When the question can't be asked: a wrong word, an agent that doesn't answer or refuses.
+/// When an argument is invalid, or the agent doesn't respond or refuses.
 pub fn run(asked: &LogLevel, printer: &mut Printer<'_>) -> Outcome {
     let LogLevel { gateway, levels, namespace, period, reset, agent, output } = asked;
     let levels = levels.iter().map(|word| level(word)).collect::<Result<HashMap<_, _>, _>>()?;
@@ -45,13 +45,13 @@ pub fn run(asked: &LogLevel, printer: &mut Printer<'_>) -> Outcome {
             printer.data(&list.items.iter().map(|item| format!("pod/{}\n", item.proxy)).collect::<String>())?;
         }
     }
-    // Where something was to be changed, it is only done when it is done everywhere.
+    // A change only succeeds if it reaches every proxy.
     let is_changed = !asked.levels.is_empty() || *reset;
     let unanswered = !list.unknown.is_empty() && (is_changed || list.items.is_empty());
     Ok(if unanswered { Exit::Undetermined } else { Exit::Fine })
 }
 
-/// `http=debug`, or `debug` for every logger, which stands under no name.
+/// Parses `http=debug`, or `debug` for all loggers, which gives an empty logger name.
 fn level(word: &str) -> Result<(String, String), Failure> {
     let (name, level) = word.split_once(['=', ':']).unwrap_or(("", word));
     let level = if level == "warn" { "warning" } else { level };

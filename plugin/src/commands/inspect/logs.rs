@@ -1,4 +1,4 @@
-//! `logs`: what proxies log, of a Gateway or of a Route.
+//! `logs`: the proxy logs for a Gateway or a Route.
 
 use std::ops::ControlFlow;
 use std::time::Duration;
@@ -21,33 +21,33 @@ use crate::exit::{Exit, Failure, Outcome};
 use crate::offline::now;
 use crate::render::printer::Printer;
 
-/// How many lines are looked at: where all are wanted, and where some are searched for.
+/// The default for `--tail`: without a filter, and with one.
 const LINES: [u32; 2] = [100, 10_000];
 
-/// The container that a proxy is in its pod.
+/// The name of the proxy container.
 const ENVOY: &str = "envoy";
 
 /// Which lines are wanted.
 struct Wanted {
-    /// What names the Route in a line.
+    /// The text that identifies the Route in a line.
     route: Option<String>,
-    /// The time from which on, in milliseconds since 1970.
+    /// The earliest time, in milliseconds since 1970.
     since: Option<i64>,
 }
 
-/// What reading logs brings.
+/// An event from reading logs.
 pub(in crate::commands) enum Logged {
-    /// Of how many proxies lines will come.
+    /// The number of proxies that lines will come from.
     Sources(usize),
     Lines(LogLines),
-    /// Why one of several logs can't be read, or not to its end.
+    /// Why one of several logs can't be read, or was cut short.
     Unread(String),
 }
 
-/// Prints what proxies log.
+/// Prints the proxy logs.
 ///
 /// # Errors
-/// When the question can't be asked: a wrong word, an agent that doesn't answer, pods whose logs may not be read.
+/// When an argument is invalid, the agent doesn't respond, or reading the pods' logs is forbidden.
 pub fn run(asked: &Logs, printer: &mut Printer<'_>) -> Outcome {
     let Logs { object, namespace, follow, since, tail, agent } = asked;
     let live = Live::new(agent)?;
@@ -56,7 +56,7 @@ pub fn run(asked: &Logs, printer: &mut Printer<'_>) -> Outcome {
     let [all, searched] = LINES;
     let tail = tail.unwrap_or(if route.is_some() || since.is_some() { searched } else { all });
     let now = live.recorded().map(|archive| archive.about.at).or_else(now);
-    // An API server leaves out by itself what is older.
+    // In a cluster, the API server filters by time.
     let ours = since.filter(|_| !matches!(live.way(), Way::Cluster { .. }));
     let wanted = Wanted {
         route,
@@ -82,7 +82,7 @@ pub fn run(asked: &Logs, printer: &mut Printer<'_>) -> Outcome {
     Ok(Exit::Fine)
 }
 
-/// What the name of everything begins with that Envoy has of a Route.
+/// The name prefix of a Route's Envoy resources.
 fn in_lines(route: &Target) -> String {
     let Target { kind, namespace, name } = route;
     format!("{}/{namespace}/{}/", kind.to_lowercase(), name.as_deref().unwrap_or_default())
@@ -105,7 +105,7 @@ impl Shown {
         printer: &mut Printer<'_>,
     ) -> Result<(), Failure> {
         let mut text = String::new();
-        // What Envoy says over several lines has its time in the first.
+        // A multi-line Envoy message has its timestamp on the first line.
         let mut is_young = wanted.since.is_none();
         for line in lines {
             if let (Some(since), Some(at)) = (wanted.since, time_of(line)) {
@@ -124,7 +124,8 @@ impl Shown {
     }
 }
 
-/// When a line was logged, in milliseconds since 1970: the `start_time` of a request, or what Envoy's own lines begin with.
+/// When a line was logged, in milliseconds since 1970: the `start_time` of an access log entry, or the timestamp that
+/// starts Envoy's own lines.
 fn time_of(line: &str) -> Option<i64> {
     let of_request = || line.split_once("\"start_time\":\"")?.1.split('"').next()?.parse::<Timestamp>().ok();
     let of_envoy = || {
@@ -134,7 +135,8 @@ fn time_of(line: &str) -> Option<i64> {
     of_request().or_else(of_envoy).map(|time| time.unix_milliseconds())
 }
 
-/// Hands what proxies logged to `each`: out of an archive, from an agent on their host, or from the API server.
+/// Passes the proxy logs to `each`. They come from an archive, from an agent on the proxies' host, or from the API
+/// server.
 pub(in crate::commands) fn read(
     live: &Live<'_>,
     connection: &Connection,
@@ -158,7 +160,7 @@ pub(in crate::commands) fn read(
     live.logs(request, |answer| {
         match answer {
             What::Pods(of_fleet) => pods.push(of_fleet),
-            // On one host there is seldom more than one, which needs no name.
+            // A host rarely runs more than one proxy, so its lines need no name prefix.
             What::Lines(lines) => each(Logged::Lines(lines))?,
         }
         Ok(ControlFlow::Continue(()))
@@ -166,7 +168,7 @@ pub(in crate::commands) fn read(
     if pods.is_empty() { Ok(()) } else { in_cluster(connection, &pods, &params, &mut each) }
 }
 
-/// Reads the logs of pods, with the rights of who asks.
+/// Reads pod logs with the user's own permissions.
 fn in_cluster(
     connection: &Connection,
     fleets: &[Pods],
@@ -188,7 +190,7 @@ fn in_cluster(
                 }
             }
         }
-        // One that can't be read is said, and no failure while there is another one.
+        // An unreadable log is reported, but is only a failure if no other log can be read.
         if logs.is_empty()
             && let Some(first) = failures.pop()
         {

@@ -1,4 +1,4 @@
-//! The verbs that look into the fleet, one file each: they ask the agent, which asks the proxies.
+//! The commands that inspect the fleet, one per file. They query the agent, which queries the proxies.
 
 pub mod config;
 pub mod ir;
@@ -35,7 +35,7 @@ fn target(words: &[String], namespace: &str) -> Result<Option<Target>, Failure> 
     }
 }
 
-/// The fleets that files become: that of the Gateway `named`, or all in `scope`.
+/// The fleets translated from files: that of the Gateway `named`, or all in `scope`.
 fn fleets_of(facts: &Facts<'_>, named: Option<&str>, scope: &Scope) -> Result<Vec<Arc<str>>, Failure> {
     let gateways = Gateways::read(&scope.gateways(named, ""), &scope.selector).map_err(super::status::usage)?;
     let found: Vec<Arc<str>> = gateways.fleets(facts).into_iter().map(|(ir_key, _)| ir_key).collect();
@@ -47,7 +47,8 @@ fn fleets_of(facts: &Facts<'_>, named: Option<&str>, scope: &Scope) -> Result<Ve
     }
 }
 
-/// The answer about the Gateway, or else the proxy, that `named` means. `ask` takes both, and nothing for the one that isn't meant.
+/// Calls `ask` for the Gateway `named` or, failing that, for the proxy of that name. `ask` takes a Gateway and a proxy,
+/// and the unused one is empty.
 fn of_gateway_or_proxy<T>(
     live: &Live<'_>,
     named: Option<&str>,

@@ -1,4 +1,4 @@
-//! `snapshot`: the resources that proxies are served, with their versions; of a running agent, or of files.
+//! `snapshot`: the resources served to proxies, with their versions, from a running agent or from files.
 
 use gateway_shared::explain::facts::Facts;
 use gateway_shared::inspect::resources::{ResourceList, served};
@@ -20,7 +20,7 @@ use crate::render::printer::Printer;
 /// Lists the resources of one Gateway's proxies, or of all.
 ///
 /// # Errors
-/// When the question can't be asked: files that can't be read, an agent that doesn't answer.
+/// When files can't be read, or the agent doesn't respond.
 pub fn run(asked: &Snapshot, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
     let Snapshot { gateway: named, scope, files, agent, output } = asked;
     let (list, exit) = resources(named.as_deref(), scope, files, agent, reader, printer)?;
@@ -38,7 +38,7 @@ pub fn run(asked: &Snapshot, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
     Ok(exit)
 }
 
-/// What the proxies of the Gateway `named` are served, or of all: asked of files or of an agent.
+/// The resources served to the proxies of the Gateway `named`, or to all proxies, from files or from an agent.
 pub(in crate::commands) fn resources(
     named: Option<&str>,
     scope: &Scope,

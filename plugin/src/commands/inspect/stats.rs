@@ -1,4 +1,4 @@
-//! `stats`: requests, errors and times by Gateway, Route and backend.
+//! `stats`: requests, errors and latencies by Gateway, Route and backend.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow;
@@ -18,16 +18,16 @@ use crate::exit::{Exit, Failure, Outcome};
 use crate::render::inspect::traffic::{History, table};
 use crate::render::printer::Printer;
 
-/// How often proxies are asked: each look is a point of the charts.
+/// How often proxies are sampled. Each sample is one point in the charts.
 const EVERY: Duration = Duration::from_secs(1);
 
 /// How many points a chart has at most.
 const POINTS: usize = 12;
 
-/// Counts for some time, or until nobody reads it any more.
+/// Samples traffic for one period or, with `--watch`, until stdout is closed.
 ///
 /// # Errors
-/// When the question can't be asked: a wrong word, an agent that doesn't answer.
+/// When an argument is invalid, or the agent doesn't respond.
 pub fn run(asked: &Stats, printer: &mut Printer<'_>) -> Outcome {
     let Stats { object, scope, period, watch, agent, output } = asked;
     let live = Live::new(agent)?;
@@ -54,7 +54,7 @@ pub fn run(asked: &Stats, printer: &mut Printer<'_>) -> Outcome {
         keep(&mut traffic, target.as_ref(), is_in_scope);
         return print(&traffic, &[], *output, false, printer);
     }
-    // A window is some looks long, so that times, which Envoy adds up every five seconds, are in it.
+    // A window spans several samples, so that it includes latencies, which Envoy merges every five seconds.
     let every = EVERY.max(*period / u32::try_from(POINTS).unwrap_or(u32::MAX));
     let looks = usize::try_from(period.as_millis().div_ceil(every.as_millis())).unwrap_or(usize::MAX).max(1);
     let mut samples: VecDeque<Sample> = VecDeque::new();
@@ -63,7 +63,7 @@ pub fn run(asked: &Stats, printer: &mut Printer<'_>) -> Outcome {
         printer.note(&format!("counting for {} s …", period.as_secs().max(1)));
     }
     live.traffic(target.as_ref(), every, |sample| {
-        // A proxy that answers a moment later than the others is counted from then on, and they with it.
+        // If a proxy responds slightly later than the others, restart the window so that it covers all of them.
         if samples.len() == 1 && samples.front().is_some_and(|first| first.counting() < sample.counting()) {
             samples.clear();
         }
@@ -85,7 +85,7 @@ pub fn run(asked: &Stats, printer: &mut Printer<'_>) -> Outcome {
     exit.ok_or_else(|| Failure::new(Exit::Undetermined, "the agent ended before the time was over"))
 }
 
-/// Leaves of `traffic` what is about `target`, and about objects in the scope.
+/// Keeps only the flows of `target` and of objects in scope.
 fn keep(traffic: &mut Traffic, target: Option<&Target>, is_in_scope: impl Fn(&Subject) -> bool) {
     let is_meant = |object: &Subject| {
         target.is_none_or(|target| {
@@ -111,7 +111,7 @@ fn print(
     match output {
         Format::Table | Format::Wide => {
             let text = table(traffic, &History::of(steps), &style, output == Format::Wide);
-            // A terminal shows the latest, anything else all of it.
+            // On a terminal each window replaces the previous one. Other outputs get them all.
             let clear = if again && style.table_width.is_some() { "\x1b[H\x1b[2J" } else { "" };
             printer.data(&format!("{clear}{text}"))?;
             traffic.hidden.iter().for_each(|what| printer.note(&format!("not shown: {what}")));

@@ -1,4 +1,4 @@
-//! `check`: whether an installation does what it should, could be made, or could be upgraded.
+//! `check`: whether an installation is healthy, or whether an install or upgrade would succeed.
 
 use gateway_shared::explain::proxies::ProxyList;
 use gateway_shared::proto::v1::{ProxiesRequest, VersionResponse};
@@ -23,10 +23,10 @@ use crate::offline;
 use crate::render::printer::Printer;
 use crate::render::style::Mark;
 
-/// Checks what is asked.
+/// Runs the requested checks.
 ///
 /// # Errors
-/// When the question can't be asked: a wrong word, no kubeconfig, a version of which this program knows nothing.
+/// When an argument is invalid, there is no kubeconfig, or the target version isn't this program's.
 pub fn run(asked: &Asked, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
     let Asked { pre, upgrade_to, agent, output } = asked;
     if let Some(wanted) = upgrade_to.as_ref().filter(|wanted| version(wanted) != version(VERSION)) {
@@ -46,7 +46,7 @@ pub fn run(asked: &Asked, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     }
     let settings = Settings { namespace: agent.control_plane_namespace.clone(), ..Settings::default() };
     let said = request::read(&settings, reader, printer)?;
-    // What is only looked at needs no definitions from elsewhere.
+    // Checking a running installation needs no CRDs to be downloaded.
     let source = if is_running { Source::None } else { Source::Release(Channel::default()) };
     let bundle = Bundle::new(source, reader)?;
     let mode = Mode { take_over: false, upgrade: !*pre, compares: !is_running };
@@ -65,7 +65,7 @@ pub fn run(asked: &Asked, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     })?;
     let mut prepared = match prepared {
         Ok(prepared) => prepared,
-        // Nothing else can be known then.
+        // Without the API server, nothing else can be checked.
         Err(failure) => {
             let bad = [Check::bad(failure.to_string(), "nothing else can be checked before that is put right")];
             return tell(&bad, &checks::Differences::default(), *output, printer);
@@ -78,7 +78,7 @@ pub fn run(asked: &Asked, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     tell(&checks, &prepared.facts.differences, *output, printer)
 }
 
-/// What the agent says itself.
+/// Queries the agent for its version and its proxies.
 fn of_agent(agent: &Agent) -> (Known<Found>, Known<ProxyList>) {
     let why = |failure: Failure| failure.to_string();
     let live = Live::new(agent).map_err(why);

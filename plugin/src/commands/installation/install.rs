@@ -1,4 +1,4 @@
-//! `install`: from a cluster without an agent to one whose agent is ready.
+//! `install`: installs the agent in a cluster and waits until it is ready.
 
 use gateway_shared::install::{self, CONFIG_MAP, InstallKind, InstallObject, NAME, Options};
 use serde_json::Value;
@@ -16,10 +16,10 @@ use crate::installation::request::{self, Asked, Earlier};
 use crate::installation::{backup, differences, documents, live, terminal};
 use crate::render::printer::Printer;
 
-/// Installs the agent, or prints what would be.
+/// Installs the agent, or prints what would be installed.
 ///
 /// # Errors
-/// When what is asked can't be understood, the cluster can't be asked, or something can't be done.
+/// When the arguments are invalid, the cluster can't be queried, or a step fails.
 pub fn run(asked: &Install, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
     let Install { settings, take_over, output, doing } = asked;
     let said = request::read(settings, reader, printer)?;
@@ -82,11 +82,11 @@ pub(super) struct Mode {
     pub(super) take_over: bool,
     /// An earlier installation of ours is replaced.
     pub(super) upgrade: bool,
-    /// Whether what is served now is compared with what would be.
+    /// Whether to compare what is served now with what would be served afterwards.
     pub(super) compares: bool,
 }
 
-/// Everything that is known before anything is done.
+/// Everything that is gathered before the cluster is changed.
 pub(super) struct Prepared {
     pub(super) options: Options,
     pub(super) objects: Vec<InstallObject>,
@@ -99,7 +99,7 @@ pub(super) struct Prepared {
 }
 
 impl Prepared {
-    /// Looks at the cluster and makes the objects.
+    /// Inspects the cluster and renders the objects.
     pub(super) async fn new(
         cluster: &Cluster,
         settings: &Settings,
@@ -125,7 +125,7 @@ impl Prepared {
         }
         let replace_crds = settings.replace_crds;
         objects.retain(|object| !is_kept(object, &facts, replace_crds));
-        // Nothing is fetched for somebody who may not even look.
+        // Skip the download if the user may not even list CRDs.
         let wanted = facts.definitions.is_some() && bundle.applied(facts.has_gateway_api());
         let bundle = if wanted { bundle.fetched().await? } else { bundle };
         if wanted {
@@ -136,7 +136,7 @@ impl Prepared {
         Ok(Self { options, objects, facts, bundle, mode, replace_crds, accept_differences, kept_image })
     }
 
-    /// What will be removed, by kind, place and name.
+    /// The objects that will be removed, as kind, namespace and name.
     pub(super) fn stale(&self) -> impl Iterator<Item = String> {
         self.facts.stale.iter().map(|(kind, namespace, name)| match namespace {
             Some(namespace) => format!("{} {namespace}/{name}", kind.kind()),
@@ -144,12 +144,12 @@ impl Prepared {
         })
     }
 
-    /// What speaks for and against it.
+    /// The preflight checks.
     pub(super) fn checks(&self) -> Vec<Check> {
         checks::all(&self.facts, &self.plan())
     }
 
-    /// How what is installed does.
+    /// The health checks of the existing installation.
     pub(super) fn health(&self) -> Vec<Check> {
         checks::health(&self.facts, &self.plan())
     }
@@ -167,7 +167,7 @@ impl Prepared {
         }
     }
 
-    /// Tells what speaks for and against it; whether it can be done.
+    /// Prints the preflight checks. Returns whether they allow going ahead.
     pub(super) fn check(&self, printer: &mut Printer<'_>) -> bool {
         printer.note("Checking the cluster");
         let checks = self.checks();
@@ -175,7 +175,7 @@ impl Prepared {
         checks::allow(&checks)
     }
 
-    /// Lists the objects, with what would become of each if the API server is asked.
+    /// Lists the objects. In a server-side dry run, adds what would happen to each.
     pub(super) async fn list(&self, cluster: &Cluster, how: DryRun, printer: &mut Printer<'_>) -> Result<(), Failure> {
         let mut text = format!("{}\n", documents::heading());
         for object in &self.objects {
@@ -209,7 +209,7 @@ impl Prepared {
         }
     }
 
-    /// Does it, and waits until the agent is ready.
+    /// Applies the objects, and waits until the agent is ready.
     pub(super) async fn apply(
         &self,
         cluster: &Cluster,
@@ -224,7 +224,7 @@ impl Prepared {
         Work { cluster, namespace, objects, facts: &self.facts, timeout: doing.timeout }.run(printer).await
     }
 
-    /// What to do next.
+    /// Prints the result and the next steps.
     fn farewell(&self, tally: Tally, printer: &mut Printer<'_>) {
         let Options { namespace, values, config, .. } = &self.options;
         let state =
@@ -246,7 +246,7 @@ impl Prepared {
     }
 }
 
-/// Whether the namespace or the kind of `object` is among what is about to be made.
+/// Whether the namespace or the CRD of `object` is among the objects about to be created.
 fn is_prepared(object: &InstallObject, objects: &[InstallObject]) -> bool {
     let definition = format!("{}.{}", object.kind.plural(), object.kind.group());
     objects.iter().any(|made| match made.kind {
@@ -256,15 +256,14 @@ fn is_prepared(object: &InstallObject, objects: &[InstallObject]) -> bool {
     })
 }
 
-/// What is there already and stays as it is: definitions that others look after, unless they are to be replaced, and
-/// the namespace, the class and the disruption budget that somebody else made, so that an uninstallation leaves them to
-/// who made them.
+/// Whether an existing object is left untouched: CRDs that others manage, unless they are to be replaced, and a
+/// namespace, GatewayClass or PodDisruptionBudget that we didn't create, so that `uninstall` leaves them alone.
 fn is_kept(object: &InstallObject, facts: &Facts, replace: bool) -> bool {
     let Some(there) = facts.there.get(&key(object)) else { return false };
     let ours = is_ours(there);
     match object.kind {
         InstallKind::CustomResourceDefinition => object.name.ends_with(EXTENSIONS) && !replace && !ours,
-        // Its author said already how many agents may be missing.
+        // The author of a PodDisruptionBudget has already chosen how many agents may be unavailable.
         InstallKind::Namespace | InstallKind::PodDisruptionBudget => !ours,
         InstallKind::GatewayClass => {
             let name = |class: &Value| class.pointer("/spec/controllerName").cloned();

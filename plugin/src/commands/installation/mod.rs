@@ -1,4 +1,4 @@
-//! The commands that look after an installation.
+//! The commands that manage an installation.
 
 pub mod check;
 pub mod install;

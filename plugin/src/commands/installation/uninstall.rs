@@ -1,4 +1,4 @@
-//! `uninstall`: the agent goes, what is the user's stays, and both are said.
+//! `uninstall`: removes the agent, keeps the user's objects, and reports both.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ use crate::render::style::Mark;
 /// Removes the agent.
 ///
 /// # Errors
-/// When somebody else installed what is there, or something can't be done.
+/// When another tool installed the control plane, or a step fails.
 pub fn run(asked: &Uninstall, printer: &mut Printer<'_>) -> Outcome {
     cluster::block_on(async {
         let cluster = Cluster::connect(&asked.connection).await?;
@@ -73,7 +73,7 @@ async fn uninstall(cluster: &Cluster, asked: &Uninstall, printer: &mut Printer<'
     Ok(Exit::Fine)
 }
 
-/// Refuses what somebody else installed.
+/// Fails if another tool installed the control plane.
 async fn refuse_of_others(cluster: &Cluster, namespace: &str) -> Result<(), Failure> {
     let deployment = live::get(cluster, InstallKind::Deployment, Some(namespace), NAME).await?;
     let Some(plane) = deployment.as_ref().map(ControlPlane::of).filter(|plane| !plane.is_ours()) else {
@@ -136,21 +136,21 @@ async fn find(cluster: &Cluster, namespace: &str) -> Result<Found, Failure> {
     Ok(found)
 }
 
-/// What decides whose classes are.
+/// The inputs that decide which GatewayClasses belong to this installation.
 struct Classes<'a> {
-    /// The configuration, if it is still there.
+    /// The configuration, if it still exists.
     config: Option<Arc<EnvoyGateway>>,
     /// The instances of the installation.
     instances: BTreeSet<String>,
     /// Other control planes.
     neighbours: &'a [Neighbour],
-    /// Objects of proxies of other control planes.
+    /// The proxy objects of other control planes.
     of_others: &'a [Value],
 }
 
 impl Classes<'_> {
-    /// The classes that answer to our name or that we made, and whether we made them; none to which somebody else
-    /// answers, or with which proxies of others would go.
+    /// The GatewayClasses that have our controller name or that we created, and whether we created them. Excludes those
+    /// that another control plane may serve, or whose deletion would remove another control plane's proxies.
     fn of(&self, classes: &[Value]) -> Vec<(String, bool)> {
         let default = EnvoyGateway::default();
         let config = self.config.as_deref().unwrap_or(&default);
@@ -170,20 +170,20 @@ impl Classes<'_> {
     }
 }
 
-/// Whether a class waits for us when it is deleted.
+/// Whether a GatewayClass has our finalizer.
 fn is_held(class: &Value) -> bool {
     let finalizers = class.pointer("/metadata/finalizers").and_then(Value::as_array);
     finalizers.into_iter().flatten().any(|finalizer| finalizer == FINALIZER)
 }
 
-/// Whether the garbage collector takes an object when the class goes.
+/// Whether the GatewayClass owns the object, so that deleting the class garbage-collects it.
 fn is_owned(object: &Value, class: &str) -> bool {
     let owners = object.pointer("/metadata/ownerReferences").and_then(Value::as_array);
     let is = |owner: &Value, field: &str, text: &str| owner.get(field).and_then(Value::as_str) == Some(text);
     owners.into_iter().flatten().any(|owner| is(owner, "kind", "GatewayClass") && is(owner, "name", class))
 }
 
-/// Removes everything, in an order in which nobody waits for somebody who has gone.
+/// Removes everything, in an order in which no deletion waits for a controller that is already gone.
 async fn remove(
     cluster: &Cluster,
     namespace: &str,
@@ -244,7 +244,7 @@ async fn all_gone(
     Ok(())
 }
 
-/// Why an object doesn't go.
+/// The error for an object whose deletion is stuck.
 fn held((kind, namespace, name): &Key, there: &Value) -> Failure {
     let finalizers = there.pointer("/metadata/finalizers").and_then(Value::as_array);
     let names: Vec<&str> = finalizers.into_iter().flatten().filter_map(Value::as_str).collect();
@@ -258,7 +258,7 @@ fn held((kind, namespace, name): &Key, there: &Value) -> Failure {
         .hint(format!("if whoever that is has gone: kubectl patch {} {name}{place} --type=merge -p '{{\"metadata\":{{\"finalizers\":null}}}}'", kind.plural()))
 }
 
-/// Takes our finalizer off a class: nobody is left to do it.
+/// Removes our finalizer from a GatewayClass, since no agent is left to do so.
 async fn release(cluster: &Cluster, class: &str) -> Result<(), Failure> {
     let Some(there) = live::get(cluster, InstallKind::GatewayClass, None, class).await? else { return Ok(()) };
     let finalizers = there.pointer("/metadata/finalizers").and_then(Value::as_array).cloned().unwrap_or_default();
@@ -273,7 +273,7 @@ async fn release(cluster: &Cluster, class: &str) -> Result<(), Failure> {
     cluster.ask(&what, api.patch(class, &PatchParams::default(), &Patch::Merge(&patch))).await.map(drop)
 }
 
-/// Puts back what a take-over replaced.
+/// Restores the objects that a take-over replaced.
 async fn give_back(cluster: &Cluster, namespace: &str, asked: &Uninstall, printer: &mut Printer<'_>) -> Outcome {
     let Some(kept) = backup::kept(cluster, namespace).await? else {
         refuse_of_others(cluster, namespace).await?;

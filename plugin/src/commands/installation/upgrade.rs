@@ -1,4 +1,4 @@
-//! `upgrade`: what changes, object by object, and then the same steps as an installation.
+//! `upgrade`: shows the changes per object, then runs the same steps as `install`.
 
 use gateway_shared::install::changes::changes;
 use gateway_shared::install::{InstallKind, NAME};
@@ -15,7 +15,7 @@ use crate::render::printer::Printer;
 /// Upgrades the agent.
 ///
 /// # Errors
-/// When there is none, or something can't be done.
+/// When no agent is installed, or a step fails.
 pub fn run(asked: &Upgrade, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
     let Upgrade { settings, doing } = asked;
     let said = request::read(settings, reader, printer)?;
@@ -55,7 +55,7 @@ pub fn run(asked: &Upgrade, reader: &mut Reader<'_>, printer: &mut Printer<'_>) 
     })
 }
 
-/// Tells what the API server says would change; whether anything does.
+/// Prints the changes found by a server-side dry run. Returns whether there are any.
 async fn tell_changes(cluster: &Cluster, prepared: &Prepared, printer: &mut Printer<'_>) -> Result<bool, Failure> {
     let mut differs = false;
     for object in prepared.objects.iter().filter(|object| object.kind != InstallKind::Job) {

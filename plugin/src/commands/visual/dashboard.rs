@@ -1,4 +1,4 @@
-//! `dashboard`: lets a browser on this machine in to the agent's pages, with the rights of who runs the command.
+//! `dashboard`: gives a local browser access to the agent's pages, with the user's permissions.
 
 use std::process::{Command, Stdio};
 
@@ -9,10 +9,10 @@ use crate::exit::Outcome;
 use crate::gate::Gate;
 use crate::render::printer::Printer;
 
-/// Opens the pages, and stands between until the command is ended.
+/// Opens the dashboard, and proxies requests to it until the command is interrupted.
 ///
 /// # Errors
-/// When the agent can't be reached or has no pages, or the port is taken.
+/// When the agent can't be reached or has no dashboard, or the port is taken.
 pub fn run(asked: &Dashboard, printer: &mut Printer<'_>) -> Outcome {
     let Dashboard { no_open, port, agent } = asked;
     let live = Live::new(agent)?;
@@ -27,12 +27,12 @@ pub fn run(asked: &Dashboard, printer: &mut Printer<'_>) -> Outcome {
     })
 }
 
-/// Opens the user's browser; whether that could be begun.
+/// Opens the user's browser. Returns whether it could be started.
 fn browse(address: &str) -> bool {
     let (program, before) = match std::env::consts::OS {
         "macos" => ("open", None),
         "windows" => ("rundll32", Some("url.dll,FileProtocolHandler")),
-        // Without a screen it would take the terminal for itself.
+        // Without a display, a text browser would take over the terminal.
         _ if ["DISPLAY", "WAYLAND_DISPLAY"].iter().all(|name| std::env::var_os(name).is_none()) => return false,
         _ => ("xdg-open", None),
     };

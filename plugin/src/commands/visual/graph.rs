@@ -1,4 +1,4 @@
-//! `graph`: what hangs on what, as a tree, a picture, or in a language that others draw.
+//! `graph`: the dependencies between objects, as a tree, an SVG picture, Mermaid or DOT.
 
 use gateway_shared::explain::facts::Facts;
 use gateway_shared::explain::graph::{Graph as Drawn, Node, Readable, Selection, graph, picture};
@@ -16,13 +16,13 @@ use crate::offline;
 use crate::render::graph::{dot, mermaid, tree};
 use crate::render::printer::Printer;
 
-/// So many of each tier are shown one by one, unless all are wanted: a picture of them fits on a page.
+/// How many objects per tier are shown individually without `--all`, so that the picture fits on a page.
 const SHOWN: u32 = 30;
 
-/// Draws the objects that were asked for, with their neighbours.
+/// Draws the requested objects, with their neighbours.
 ///
 /// # Errors
-/// When the question can't be asked: a wrong word, files that can't be read, an agent that doesn't answer.
+/// When an argument is invalid, files can't be read, or the agent doesn't respond.
 pub fn run(asked: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
     let Graph { object, scope, all, files, agent, output } = asked;
     let running = Live::unless(files, agent)?;
@@ -59,7 +59,7 @@ pub fn run(asked: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
         (false, true) => Exit::Problem,
         (false, false) => Exit::Undetermined,
     };
-    // What somebody may see is what they are told of: a class that they may not read is no open question.
+    // Objects that are hidden from the user, such as a GatewayClass they may not read, don't affect the exit code.
     let is_unread = |node: &&Node| {
         !drawn.hidden.is_empty() && node.state == State::Unknown && node.layer == Some(LayerName::Attachment)
     };

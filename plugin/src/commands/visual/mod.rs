@@ -1,4 +1,4 @@
-//! Commands whose answer is to be looked at: pictures and pages.
+//! Commands with visual output: graphs and the dashboard.
 
 pub mod dashboard;
 pub mod graph;

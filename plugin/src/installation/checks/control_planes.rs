@@ -1,4 +1,4 @@
-//! Other control planes: one that has our place, one that answers to our name.
+//! Checks for other control planes in our namespace, or with our controller name.
 
 use gateway_shared::install::MANAGER;
 
@@ -42,7 +42,7 @@ pub(super) fn check(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
     checks
 }
 
-/// Nobody is there; but maybe somebody accepted a class.
+/// No control plane was found, but an accepted GatewayClass may point to one.
 fn unseen(facts: &Facts, name: &str) -> Check {
     let accepted = facts.classes.iter().find(|class| class.controller_name == name && class.accepted);
     match accepted {
@@ -57,7 +57,7 @@ fn unseen(facts: &Facts, name: &str) -> Check {
     }
 }
 
-/// Somebody has our place.
+/// Checks a control plane that already runs in our namespace.
 fn place(plane: &ControlPlane, plan: &Plan<'_>) -> Check {
     let ControlPlane { namespace, managed_by, version: said, image, selector, controller_name: _ } = plane;
     let label = said.as_deref().unwrap_or("of an unknown version");

@@ -1,4 +1,5 @@
-//! Our own definitions: there, whose, and whether objects are stored in versions the new ones don't know.
+//! Checks our own CRDs: whether they exist, who manages them, and whether objects are stored in versions that the new
+//! CRDs lack.
 
 use gateway_shared::install::{InstallKind, InstallObject, MANAGER};
 use serde_json::Value;
@@ -45,14 +46,14 @@ pub(super) fn check(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
     checks
 }
 
-/// The definitions among the objects that are ours to make.
+/// Our own CRDs among the objects to apply.
 fn ours<'a>(plan: &Plan<'a>) -> impl Iterator<Item = &'a InstallObject> {
     plan.objects
         .iter()
         .filter(|object| object.kind == InstallKind::CustomResourceDefinition && object.name.ends_with(EXTENSIONS))
 }
 
-/// Whether we look after it.
+/// Whether we manage the CRD.
 fn is_ours(definition: &Definition) -> bool {
     definition.managed_by.as_deref() == Some(MANAGER)
 }

@@ -1,4 +1,5 @@
-//! Objects that would be closed or left out: nothing is done before somebody has agreed to that.
+//! Checks for objects that would fail closed or be partly ignored. They block the installation until the user accepts
+//! that.
 
 use super::{Check, Plan};
 use crate::installation::facts::Facts;

@@ -1,4 +1,4 @@
-//! The Gateway API's own definitions: there, old enough, new enough, whose.
+//! Checks the Gateway API CRDs: whether they exist, are too old or too new, and who manages them.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::args::installation::install::Channel;
 use crate::installation::facts::{Definition, Facts, SAFE_UPGRADES};
 use crate::installation::gateway_api::{Bundle, VERSION};
 
-/// The kinds that are read, by the plural of their names; without the others there is nothing to do.
+/// The required kinds, by plural name. The others are optional.
 const NEEDED: &[&str] = &["gatewayclasses", "gateways"];
 
 pub(super) fn check(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
@@ -43,7 +43,7 @@ pub(super) fn check(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
     }
 }
 
-/// What is there and stays.
+/// Checks installed CRDs that will be kept.
 fn kept(there: &[(&str, &Definition)]) -> Check {
     let words = installed(there);
     let has = |plural: &str| there.iter().any(|(name, _)| *name == plural);
@@ -68,7 +68,7 @@ fn kept(there: &[(&str, &Definition)]) -> Check {
     }
 }
 
-/// What is there and is replaced, as the user asked.
+/// Checks installed CRDs that the user asked to replace.
 fn replaced(there: &[(&str, &Definition)], bundle: &Bundle) -> Vec<Check> {
     let words = installed(there);
     let mut checks = Vec::new();

@@ -1,4 +1,4 @@
-//! An image that was named for another version.
+//! Checks for an image override left over from another version.
 
 use gateway_shared::install::{InstallKind, NAME};
 

@@ -1,4 +1,4 @@
-//! What speaks for or against an installation: one function a check, each a reading of the facts.
+//! Preflight and health checks of an installation: one function per check, each evaluating the gathered facts.
 
 mod control_planes;
 mod definitions;
@@ -31,7 +31,7 @@ use crate::render::text::wrap;
 pub struct Check {
     /// Good, doubtful or bad.
     pub mark: Mark,
-    /// What is so.
+    /// What was found.
     pub text: String,
     /// What to do about it.
     pub fix: Option<String>,
@@ -50,7 +50,7 @@ impl Check {
         Self { mark: Mark::Unknown, text: format!("unknown {}", text.into()), fix: Some(why.into()) }
     }
 
-    /// Something that has to be put right.
+    /// A failed check, which has to be fixed.
     pub(crate) fn bad(text: impl Into<String>, fix: impl Into<String>) -> Self {
         Self { mark: Mark::No, text: text.into(), fix: Some(fix.into()) }
     }
@@ -63,23 +63,23 @@ pub struct Plan<'a> {
     pub options: &'a Options,
     /// All objects.
     pub objects: &'a [InstallObject],
-    /// The Gateway API's own definitions, and whether the user named them.
+    /// The Gateway API CRDs, and whether the user chose their source.
     pub bundle: &'a Bundle,
     /// A running Envoy Gateway is replaced.
     pub take_over: bool,
     /// An earlier installation of ours is replaced.
     pub upgrade: bool,
-    /// Definitions of others are replaced.
+    /// CRDs managed by others are replaced.
     pub replace_crds: bool,
-    /// That objects are closed or left out is accepted.
+    /// The user accepts that objects fail closed or are partly ignored.
     pub accept_differences: bool,
-    /// The image an earlier installation was told, unless another one is named now.
+    /// The image override of the earlier installation, unless a new one is given.
     pub kept_image: Option<&'a str>,
 }
 
 type Checker = fn(&Facts, &Plan<'_>) -> Vec<Check>;
 
-/// The checks, in the order they are told.
+/// The preflight checks, in the order they are printed.
 const CHECKS: &[Checker] = &[
     server::check,
     rights::check,
@@ -93,7 +93,7 @@ const CHECKS: &[Checker] = &[
     differences::check,
 ];
 
-/// The checks of an installation that runs: each may find the cause of what those after it find.
+/// The health checks of a running installation. Each may find the cause of later failures.
 const HEALTH: &[Checker] = &[
     server::check,
     running::gateway_api,
@@ -107,19 +107,19 @@ const HEALTH: &[Checker] = &[
     running::fleet,
 ];
 
-/// What the checks of an installation find that is about to be made.
+/// Runs the preflight checks.
 #[must_use]
 pub fn all(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
     CHECKS.iter().flat_map(|check| check(facts, plan)).collect()
 }
 
-/// What the checks find of one that runs.
+/// Runs the health checks of a running installation.
 #[must_use]
 pub fn health(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
     HEALTH.iter().flat_map(|check| check(facts, plan)).collect()
 }
 
-/// What was found, for programs: the checks, and which objects would not be served as they are now.
+/// The machine-readable result: the checks, and the objects that would be served differently.
 #[must_use]
 pub fn document(checks: &[Check], differences: &Differences) -> InstallationCheck {
     let checked = |Check { mark, text, fix }: &Check| {
@@ -146,13 +146,13 @@ pub fn document(checks: &[Check], differences: &Differences) -> InstallationChec
     }
 }
 
-/// Whether nothing speaks against it.
+/// Whether no check failed.
 #[must_use]
 pub fn allow(checks: &[Check]) -> bool {
     checks.iter().all(|check| check.mark != Mark::No)
 }
 
-/// What was found, a check a line or more.
+/// The results as text, one or more lines per check.
 #[must_use]
 pub fn lines(checks: &[Check], style: &Style) -> String {
     let mut lines = String::new();
@@ -170,7 +170,7 @@ pub fn lines(checks: &[Check], style: &Style) -> String {
     lines
 }
 
-/// Tells what was found.
+/// Prints the results.
 pub fn tell(checks: &[Check], printer: &mut Printer<'_>) {
     let style = printer.style;
     lines(checks, &style).lines().for_each(|line| printer.note(line));

@@ -1,4 +1,4 @@
-//! Proxies that run where the agent may not change them any more.
+//! Checks for a change of namespace mode, which can leave proxies where the agent may no longer manage them.
 
 use gateway_shared::install::{CONFIG_MAP, InstallKind};
 use gateway_shared::names::FLEET_MANAGED_BY;

@@ -1,4 +1,4 @@
-//! Namespaces in which nothing can be made.
+//! Checks for namespaces that are missing or terminating.
 
 use gateway_shared::install::InstallKind;
 

@@ -1,4 +1,4 @@
-//! Objects that have our names and are somebody else's.
+//! Checks for existing objects that have our names but aren't managed by us.
 
 use gateway_shared::install::{InstallKind, InstallObject, MANAGED_BY};
 use serde_json::Value;
@@ -13,13 +13,13 @@ pub(super) fn check(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
         let Some(there) = facts.there.get(&key(object)) else { return false };
         let labels = there.pointer("/metadata/labels").and_then(Value::as_object);
         let managed_by = labels.and_then(|labels| labels.get(MANAGED_BY)).and_then(Value::as_str);
-        // Namespaces and classes may be anybody's, of definitions others speak, and the Deployment was judged by now.
+        // Namespaces and GatewayClasses may have any owner. Other checks cover CRDs and the Deployment.
         let judged = [
             InstallKind::Namespace,
             InstallKind::GatewayClass,
             InstallKind::CustomResourceDefinition,
             InstallKind::Deployment,
-            // It is made anew whenever it is needed.
+            // It is recreated whenever it is needed.
             InstallKind::Job,
         ];
         !judged.contains(&object.kind) && !may_change(managed_by, plan.take_over)

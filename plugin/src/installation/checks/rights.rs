@@ -1,4 +1,4 @@
-//! Whether the user may do what has to be done.
+//! Checks that the user has the required RBAC permissions.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ pub(super) fn check(facts: &Facts, _: &Plan<'_>) -> Vec<Check> {
     checks
 }
 
-/// The denied resources by what may not be done with them, and where.
+/// The denied resources, grouped by verbs and namespace.
 fn by_place(denied: &[Right]) -> BTreeMap<(String, String), Vec<String>> {
     let mut verbs: BTreeMap<(String, String), Vec<&str>> = BTreeMap::new();
     for Right { verb, group, resource, namespace } in denied {

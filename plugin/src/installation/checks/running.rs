@@ -1,4 +1,4 @@
-//! How an installation does: each check may be the cause of those that follow.
+//! The health checks of a running installation. Each failure may be the cause of those that follow.
 
 use gateway_shared::explain::proxies::{Proxy, ProxyList, ProxyState};
 use gateway_shared::explain::words::{age, proxies};
@@ -13,13 +13,13 @@ use crate::installation::skew::{Found, Problem, problems};
 use crate::installation::waiting::rollout::Progress;
 use crate::render::style::Mark;
 
-/// How long before its end a certificate is worth a word, in days.
+/// How many days before a certificate expires to warn.
 const SOON: i64 = 14;
 
-/// How many proxies that don't do well are named.
+/// How many unhealthy proxies are listed by name.
 const NAMED: usize = 5;
 
-/// What gives the agent its rights.
+/// The kinds that grant the agent its permissions.
 const ROLES: [InstallKind; 5] = [
     InstallKind::ServiceAccount,
     InstallKind::ClusterRole,
@@ -78,7 +78,7 @@ pub(super) fn agents(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
     checks
 }
 
-/// Whether somebody leads: only a leader makes proxies and writes statuses.
+/// Whether there is a leader. Only the leader creates proxies and writes statuses.
 pub(super) fn leader(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
     let Some(running) = &facts.running else { return Vec::new() };
     let election = plan.options.config.file.kubernetes().and_then(|settings| settings.leader_election.as_ref());
@@ -140,7 +140,7 @@ pub(super) fn certificates(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
     checks
 }
 
-/// Whether the API server trusts the webhook that tells proxies their zone.
+/// Whether the API server trusts the webhook that injects the zone into proxy pods.
 pub(super) fn webhooks(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
     let mut wanted = plan.objects.iter().filter(|object| object.kind == InstallKind::MutatingWebhookConfiguration);
     let Some(wanted) = wanted.next() else { return Vec::new() };
@@ -157,18 +157,18 @@ pub(super) fn webhooks(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
     }]
 }
 
-/// Whether program, agent and Envoys go together.
+/// Whether the versions of this program, the agent and the Envoys are compatible.
 pub(super) fn versions(facts: &Facts, _: &Plan<'_>) -> Vec<Check> {
     let Some(Running { agent: Ok(found), .. }) = &facts.running else { return Vec::new() };
     of_versions(found)
 }
 
-/// Whether proxies have what they should have.
+/// Whether the proxies have the current configuration.
 pub(super) fn fleet(facts: &Facts, _: &Plan<'_>) -> Vec<Check> {
     facts.running.as_ref().map(|running| of_proxies(&running.proxies)).unwrap_or_default()
 }
 
-/// The checks of an agent that no cluster runs: whether it answers, and what it says.
+/// The checks for an agent outside a cluster: whether it responds, its version and its proxies.
 #[must_use]
 pub fn outside_of_clusters(agent: &Known<Found>, proxies: &Known<ProxyList>) -> Vec<Check> {
     match agent {

@@ -4,10 +4,10 @@ use super::version::{Version, version};
 use super::{Check, Plan};
 use crate::installation::facts::Facts;
 
-/// Definitions of Gateway API 1.6 need what 1.30 has (admission policies, lists of validation rules).
+/// The Gateway API 1.6 CRDs need Kubernetes 1.30 (admission policies, lists of validation rules).
 pub const NEEDED: Version = Version(1, 30, 0, false);
 
-/// What Envoy Gateway 1.9 is tested with, and we are.
+/// The range of Kubernetes minor versions that Envoy Gateway 1.9 and this project are tested with.
 const TESTED: (u64, u64) = (33, 36);
 
 pub(super) fn check(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {

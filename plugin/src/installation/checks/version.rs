@@ -1,4 +1,4 @@
-//! Versions as they are written in labels and annotations, and which is the newer.
+//! Parses and compares the versions in labels and annotations.
 
 /// Major, minor, patch, and whether it is a release: `1.2.3-rc.1` comes before `1.2.3`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,4 +1,4 @@
-//! What is in a namespace that nobody here made, so that the namespace has to stay.
+//! Finds objects in a namespace that we didn't create, which prevent deleting the namespace.
 
 use std::collections::BTreeSet;
 
@@ -14,10 +14,10 @@ use crate::installation::removal::LEASE;
 /// API group and kind.
 type Kind = (String, String);
 
-/// What is in a namespace and is somebody's: of every kind the API server can list, whoever defined it.
+/// The foreign objects in a namespace, of every kind that the API server can list, including custom resources.
 ///
 /// # Errors
-/// When something can't be listed: then nobody knows.
+/// When a kind can't be listed, which leaves the result unknown.
 pub async fn of(cluster: &Cluster, namespace: &str) -> Result<Vec<String>, Failure> {
     let known = cluster.ask("list all kinds", Discovery::new(cluster.client.clone()).run()).await?;
     let all = known.groups().flat_map(kube::discovery::ApiGroup::resources_by_stability);
@@ -37,14 +37,14 @@ pub async fn of(cluster: &Cluster, namespace: &str) -> Result<Vec<String>, Failu
     Ok(foreign)
 }
 
-/// Whether an object is somebody's, and neither the cluster's own, nor what comes and goes with another object of the
-/// namespace (whose kind is among `namespaced`), nor going already.
+/// Whether an object is foreign: not created by Kubernetes itself, not owned by another object in the namespace (whose
+/// kind is among `namespaced`), and not being deleted.
 fn is_foreign(resource: &ApiResource, metadata: &ObjectMeta, namespaced: &BTreeSet<Kind>) -> bool {
     let name = metadata.name.as_deref().unwrap_or_default();
     let of_the_cluster = match (resource.group.as_str(), resource.kind.as_str()) {
         ("", "ConfigMap") => name == "kube-root-ca.crt",
         ("", "ServiceAccount") => name == "default",
-        // The leader's, who may have written it last.
+        // Our leader election Lease, which the last leader may have written again.
         ("coordination.k8s.io", "Lease") => name == LEASE,
         // Endpoints follow their Service.
         ("", "Endpoints" | "Event") | ("events.k8s.io", "Event") => true,
@@ -54,11 +54,11 @@ fn is_foreign(resource: &ApiResource, metadata: &ObjectMeta, namespaced: &BTreeS
         let group = owner.api_version.split_once('/').map_or("", |(group, _)| group);
         namespaced.contains(&(group.to_owned(), owner.kind.clone()))
     });
-    // What has no uid isn't stored, such as measurements of pods.
+    // Objects without a UID, such as pod metrics, aren't stored.
     metadata.uid.is_some() && metadata.deletion_timestamp.is_none() && !of_the_cluster && !follows
 }
 
-/// Why nobody knows what is in a namespace, in a few words.
+/// A short phrase for why the contents of a namespace are unknown.
 #[must_use]
 pub fn unknown(failure: &Failure) -> String {
     format!("of which nobody knows what is in it ({failure})")

@@ -1,4 +1,4 @@
-//! What the cluster is like, as far as an installation cares: gathered here, judged in `checks`.
+//! The cluster state that matters to an installation: gathered here, evaluated in `checks`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,43 +23,43 @@ pub mod ownership;
 pub mod rights;
 pub mod running;
 
-/// Everything that is known.
+/// The gathered cluster state.
 #[derive(Clone, Debug, Default)]
 pub struct Facts {
     /// The version of the API server, such as `v1.34.1`.
     pub server: String,
-    /// What the user may not do, of what has to be done.
+    /// The required permissions that the user lacks.
     pub denied: Vec<Right>,
-    /// Whether the user may give rights they don't have themselves.
+    /// Whether the user may grant permissions they don't have themselves (`escalate`).
     pub may_escalate: bool,
     /// Custom resource definitions of the Gateway API and of ours, by name; `None` when they may not be listed.
     pub definitions: Option<BTreeMap<String, Definition>>,
-    /// Control planes of this kind, here and in other namespaces; `None` when nobody may look.
+    /// The Envoy Gateway control planes, ours included, in all namespaces; `None` when they may not be listed.
     pub control_planes: Option<Vec<ControlPlane>>,
-    /// The GatewayClasses there are.
+    /// The existing GatewayClasses.
     pub classes: Vec<Class>,
-    /// What is there already of the objects to be applied.
+    /// The live versions of the objects to be applied, for those that exist.
     pub there: BTreeMap<Key, Value>,
-    /// Which of the Secrets are there.
+    /// Which of the control plane's Secrets exist.
     pub secrets: BTreeSet<String>,
-    /// Whether the authority of the agent's certificate is told to whoever checks the agent.
+    /// Whether the CA of the agent's certificate is published for clients to verify the agent.
     pub authority: bool,
-    /// The namespaces in which nothing can be made.
+    /// The namespaces in which no objects can be created.
     pub unusable: BTreeMap<String, Unusable>,
-    /// What an earlier installation of this control plane made, and nobody needs any more.
+    /// The objects of an earlier installation of this control plane that are no longer needed.
     pub stale: Vec<Key>,
-    /// Whether the Gateway API's policy forbids its experimental definitions.
+    /// Whether the Gateway API's admission policy forbids its experimental CRDs.
     pub safe_upgrades: bool,
     /// The objects that would not be served as they are now.
     pub differences: Differences,
-    /// How the installation does; looked at only where one is checked that runs.
+    /// The health of the installation. Only gathered when a running installation is checked.
     pub running: Option<running::Running>,
 }
 
-/// Why nothing can be made in a namespace.
+/// Why no objects can be created in a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unusable {
-    /// There is none of this name.
+    /// It doesn't exist.
     Absent,
     /// It is being deleted.
     Ending,
@@ -68,11 +68,11 @@ pub enum Unusable {
 /// A custom resource definition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Definition {
-    /// The release it is of, by the Gateway API's annotation.
+    /// Its release, from the Gateway API's `bundle-version` annotation.
     pub bundle: Option<String>,
     /// The release channel, likewise.
     pub channel: Option<String>,
-    /// Who looks after it.
+    /// Its `managed-by` label.
     pub managed_by: Option<String>,
     /// Our version, if it is ours.
     pub version: Option<String>,
@@ -80,20 +80,20 @@ pub struct Definition {
     pub stored: Vec<String>,
 }
 
-/// A Deployment that is a control plane of this kind.
+/// The Deployment of an Envoy Gateway control plane, ours or another.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ControlPlane {
     /// Its namespace.
     pub namespace: String,
-    /// Who looks after it: us, Helm, somebody.
+    /// Its `managed-by` label: us, Helm or another tool.
     pub managed_by: Option<String>,
-    /// The version it says it is of.
+    /// Its version label.
     pub version: Option<String>,
     /// Its image.
     pub image: String,
-    /// What its pods are found by.
+    /// Its pod selector.
     pub selector: BTreeMap<String, String>,
-    /// The name it answers to, from its configuration.
+    /// The controller name in its configuration.
     pub controller_name: Option<String>,
 }
 
@@ -102,17 +102,17 @@ pub struct ControlPlane {
 pub struct Class {
     /// Its name.
     pub name: String,
-    /// Whose it is.
+    /// Its controller name.
     pub controller_name: String,
-    /// Whether somebody accepted it.
+    /// Whether its `Accepted` condition is true.
     pub accepted: bool,
 }
 
 impl Facts {
-    /// Looks at everything but what would be served otherwise.
+    /// Gathers everything except `differences` and `running`.
     ///
     /// # Errors
-    /// When the API server can't be asked. What only can't be read is a fact too.
+    /// When the API server can't be queried. A forbidden read isn't an error, but is recorded.
     pub async fn gather(
         cluster: &Cluster,
         options: &Options,
@@ -148,10 +148,10 @@ impl Facts {
         })
     }
 
-    /// Looks at more objects that are to be applied.
+    /// Gathers the facts for more objects that are to be applied.
     ///
     /// # Errors
-    /// When the API server can't be asked.
+    /// When the API server can't be queried.
     pub async fn look_at(&mut self, cluster: &Cluster, objects: &[InstallObject]) -> Result<(), Failure> {
         self.there.extend(there(cluster, objects).await?);
         let mut more = denied(cluster, &of_objects(objects)).await?;
@@ -183,7 +183,7 @@ pub async fn definitions(cluster: &Cluster) -> Result<Option<BTreeMap<String, De
 /// The Gateway API's group.
 pub const GATEWAY_API: &str = "gateway.networking.k8s.io";
 
-/// The group of what the Gateway API tries out.
+/// The Gateway API's experimental group.
 pub const GATEWAY_API_TRIED: &str = "gateway.networking.x-k8s.io";
 
 /// Our group, which is Envoy Gateway's.
@@ -243,14 +243,14 @@ impl ControlPlane {
     }
 }
 
-/// The name a configuration answers to.
+/// The controller name in a control plane's ConfigMap.
 fn controller_name(config_map: &Value) -> Option<String> {
     let file: serde_yaml::Value = serde_yaml::from_str(&text(config_map, &["data", CONFIG_KEY])?).ok()?;
     let said = file.get("gateway").and_then(|gateway| gateway.get("controllerName"));
     Some(said.and_then(serde_yaml::Value::as_str).unwrap_or(DEFAULT_CONTROLLER).to_owned())
 }
 
-/// The name Envoy Gateway answers to unless something else is said.
+/// Envoy Gateway's default controller name.
 const DEFAULT_CONTROLLER: &str = "gateway.envoyproxy.io/gatewayclass-controller";
 
 async fn classes(cluster: &Cluster) -> Result<Vec<Class>, Failure> {
@@ -275,7 +275,7 @@ impl Class {
     }
 }
 
-/// What is there of `objects`.
+/// The live versions of those `objects` that exist.
 pub async fn there(cluster: &Cluster, objects: &[InstallObject]) -> Result<BTreeMap<Key, Value>, Failure> {
     let mut found = BTreeMap::new();
     for some in objects.chunks(AT_ONCE) {
@@ -310,7 +310,7 @@ async fn authority(cluster: &Cluster, namespace: &str) -> Result<bool, Failure> 
     Ok(text.is_some_and(|text| !text.is_empty()))
 }
 
-/// The namespaces of `objects` in which nothing can be made.
+/// The namespaces of `objects` that are missing or terminating.
 async fn unusable(cluster: &Cluster, objects: &[InstallObject]) -> Result<BTreeMap<String, Unusable>, Failure> {
     let names: BTreeSet<&String> = objects.iter().filter_map(|object| object.namespace.as_ref()).collect();
     let mut found = BTreeMap::new();
@@ -326,10 +326,10 @@ async fn unusable(cluster: &Cluster, objects: &[InstallObject]) -> Result<BTreeM
     Ok(found)
 }
 
-/// What carries our label, is of the control plane in `namespace`, and isn't among `objects`.
+/// The objects that carry our label, belong to the control plane in `namespace`, and aren't among `objects`.
 async fn stale(cluster: &Cluster, namespace: &str, objects: &[InstallObject]) -> Result<Vec<Key>, Failure> {
     let marked = readable(ownership::marked(cluster).await)?;
-    // Whose a role is can't be told without bindings.
+    // A role's owner can't be determined without the bindings, so nothing is stale if any list is forbidden.
     Ok(marked.map(|marked| unneeded(&marked, namespace, objects)).unwrap_or_default())
 }
 

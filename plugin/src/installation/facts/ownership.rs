@@ -1,4 +1,5 @@
-//! Whose objects are: two control planes may carry the same labels, and each removes only its own.
+//! Which control plane an object belongs to. Two control planes may use the same labels, and each removes only its own
+//! objects.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,7 +28,7 @@ pub async fn marked(cluster: &Cluster) -> Result<Vec<(InstallKind, Value)>, Fail
     Ok(marked)
 }
 
-/// The Deployments of control planes, ours and others of the kind, in every namespace.
+/// The Deployments of Envoy Gateway control planes, ours included, in every namespace.
 ///
 /// # Errors
 /// When the API server doesn't answer or refuses.
@@ -37,7 +38,8 @@ pub async fn control_planes(cluster: &Cluster) -> Result<Vec<Value>, Failure> {
     Ok(found)
 }
 
-/// The instances an installation in `namespace` has, by what is there of it; by its place when nothing is.
+/// The instance labels of the installation in `namespace`: from its existing objects, or derived from the namespace if
+/// it has none.
 #[must_use]
 pub fn instances(marked: &[(InstallKind, Value)], namespace: &str) -> BTreeSet<String> {
     let its = marked.iter().filter(|(kind, value)| names(*kind, value) == Some(namespace));
@@ -45,10 +47,10 @@ pub fn instances(marked: &[(InstallKind, Value)], namespace: &str) -> BTreeSet<S
     if found.is_empty() { BTreeSet::from([Earlier::default().instance_in(namespace)]) } else { found }
 }
 
-/// The objects among `marked`, which all carry our label, that are of the control plane in `namespace`.
+/// The objects among `marked`, which all carry our label, that belong to the control plane in `namespace`.
 ///
-/// A role belongs to the installation whose bindings refer to it. One without a binding is left of an installation that
-/// went half-way: its instance label says of which.
+/// A role belongs to the installation whose bindings refer to it. A role without a binding is left over from an
+/// incomplete installation, which its instance label identifies.
 #[must_use]
 pub fn of(marked: &[(InstallKind, Value)], namespace: &str) -> Vec<Key> {
     let instances = instances(marked, namespace);
@@ -65,7 +67,7 @@ pub fn of(marked: &[(InstallKind, Value)], namespace: &str) -> Vec<Key> {
     marked.iter().filter(is_its).map(|(kind, value)| key_of(*kind, value)).collect()
 }
 
-/// The namespace of the control plane an object is for, as far as it says so itself.
+/// The namespace of the control plane that an object is for, if the object itself shows it.
 fn names(kind: InstallKind, value: &Value) -> Option<&str> {
     let text = |pointer: &str| value.pointer(pointer).and_then(Value::as_str);
     match kind {
@@ -78,7 +80,7 @@ fn names(kind: InstallKind, value: &Value) -> Option<&str> {
     }
 }
 
-/// Whether `binding` gives the role `value`.
+/// Whether `binding` refers to the role `value`.
 fn gives(binding: &Value, kind: InstallKind, value: &Value) -> bool {
     let same = |mine: &str, its: &str| {
         let name = binding.pointer(mine);
@@ -105,7 +107,7 @@ pub struct Neighbour {
 }
 
 impl Neighbour {
-    /// Whether proxies in `place` may be its own.
+    /// Whether proxies in the namespace `place` may belong to it.
     fn may_have(&self, place: &str) -> bool {
         let beside_gateways = |config: &Arc<EnvoyGateway>| {
             let watched = config.watched_namespaces();
@@ -114,15 +116,15 @@ impl Neighbour {
         self.namespace == place || self.config.as_ref().is_none_or(beside_gateways)
     }
 
-    /// Whether classes with this name of a controller may be its own.
+    /// Whether GatewayClasses with this controller name may belong to it.
     #[must_use]
     pub fn may_answer(&self, controller_name: &str) -> bool {
         self.config.as_ref().is_none_or(|config| config.controller_name() == controller_name)
     }
 }
 
-/// Whether proxies in `place` are of the control plane in `namespace`. Without its configuration nobody knows any more
-/// where it put them; then those that can be of no other are its own.
+/// Whether proxies in `place` belong to the control plane in `namespace`. Without its configuration it is unknown where
+/// it put them, so it owns those that can't belong to any other.
 #[must_use]
 pub fn has_fleet(namespace: &str, config: Option<&EnvoyGateway>, neighbours: &[Neighbour], place: &str) -> bool {
     let beside_gateways = config.filter(|config| config.gateway_namespace_mode());
@@ -148,7 +150,7 @@ pub async fn neighbours(cluster: &Cluster, namespace: &str) -> Result<Vec<Neighb
     Ok(neighbours)
 }
 
-/// The configuration in a ConfigMap, if it can be understood.
+/// The configuration in a ConfigMap, if it is valid.
 #[must_use]
 pub fn configuration(config_map: &Value) -> Option<Arc<EnvoyGateway>> {
     let text = Earlier::of(None, Some(config_map)).config?;

@@ -1,4 +1,4 @@
-//! What has to be allowed for an installation, and what of it is denied.
+//! The RBAC permissions that an installation needs, and which of them are denied.
 
 use std::collections::BTreeSet;
 
@@ -10,21 +10,20 @@ use crate::cluster::Cluster;
 use crate::exit::Failure;
 use crate::installation::live::AT_ONCE;
 
-/// Something that has to be allowed.
+/// A required RBAC permission.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Right {
-    /// What is done.
+    /// The verb.
     pub verb: &'static str,
     /// The API group.
     pub group: &'static str,
-    /// With which resources.
+    /// The resource.
     pub resource: &'static str,
-    /// In which namespace.
+    /// The namespace.
     pub namespace: Option<String>,
 }
 
-/// What has to be allowed to apply `objects` and to see how the agent comes up; and, for a take-over, to keep what was
-/// there.
+/// The permissions needed to apply `objects`, to watch the agent's rollout and, for a take-over, to write the backup.
 #[must_use]
 pub fn rights(objects: &[InstallObject], take_over: bool) -> BTreeSet<Right> {
     let mut rights = of_objects(objects);
@@ -38,7 +37,7 @@ pub fn rights(objects: &[InstallObject], take_over: bool) -> BTreeSet<Right> {
     rights
 }
 
-/// What has to be allowed to apply `objects`. A Job can't be changed, so it is deleted and made anew.
+/// The permissions needed to apply `objects`. Jobs are immutable, so they are deleted and recreated.
 pub(super) fn of_objects(objects: &[InstallObject]) -> BTreeSet<Right> {
     let mut rights = BTreeSet::new();
     for InstallObject { kind, namespace, .. } in objects {

@@ -1,4 +1,4 @@
-//! How an installation does: its agents, who leads, its certificates, its proxies.
+//! The health of an installation: its agents, leader, certificates and proxies.
 
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kinds::ObjectKind;
@@ -18,19 +18,19 @@ use crate::installation::removal::LEASE;
 use crate::installation::skew::Found;
 use crate::installation::waiting::rollout::{Progress, progress};
 
-/// Something that may not be known; then the reason stands in its place.
+/// A value, or the reason why it is unknown.
 pub type Known<T> = Result<T, String>;
 
-/// How an installation does.
+/// The health of an installation.
 #[derive(Clone, Debug)]
 pub struct Running {
-    /// How far the agent's Deployment is; `None` where there is none.
+    /// The rollout progress of the agent's Deployment; `None` if it doesn't exist.
     pub agents: Known<Option<Progress>>,
-    /// Who leads; `None` where nobody ever did.
+    /// The leader; `None` if there is no Lease.
     pub leader: Known<Option<Leader>>,
     /// How long the certificate of each Secret is valid; `None` where there is none.
     pub certificates: Vec<(&'static str, Known<Option<Validity>>)>,
-    /// The version of the agent, as it answers.
+    /// The version that the agent reports.
     pub agent: Known<Found>,
     /// The proxies.
     pub proxies: Known<ProxyList>,
@@ -38,19 +38,19 @@ pub struct Running {
     pub now: i64,
 }
 
-/// Who leads, as the Lease says.
+/// The leader, according to the Lease.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Leader {
-    /// Its pod and process; empty when it gave the lease back.
+    /// Its pod and process; empty if it released the Lease.
     pub holder: String,
-    /// When it said so last, in seconds since 1970.
+    /// When it last renewed the Lease, in seconds since 1970.
     pub renewed: i64,
-    /// For how many seconds that counts.
+    /// The lease duration, in seconds.
     pub lasts: i64,
 }
 
 impl Running {
-    /// What the API server tells of the installation in `namespace`. The agent itself wasn't asked yet.
+    /// Reads the state of the installation in `namespace` from the API server. Doesn't query the agent.
     pub async fn gather(cluster: &Cluster, namespace: &str, now: i64) -> Self {
         let mut certificates = Vec::new();
         // The last one is a key and has no certificate.
@@ -88,7 +88,7 @@ async fn leader(cluster: &Cluster, namespace: &str) -> Result<Option<Leader>, Fa
 }
 
 impl Leader {
-    /// What a Lease says.
+    /// Reads a Lease.
     #[must_use]
     pub fn of(lease: &Value) -> Self {
         let text = |field: &str| lease.pointer(&format!("/spec/{field}")).and_then(Value::as_str).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Waiting for what the API server was given: definitions, certificates, the agent.
+//! Waits for applied objects to become ready: CRDs, certificates, the agent.
 
 use std::future::Future;
 use std::time::Duration;
@@ -21,16 +21,16 @@ use crate::render::printer::Printer;
 pub mod progress;
 pub mod rollout;
 
-/// How often is looked.
+/// The polling interval.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// What one look found.
+/// The result of one poll.
 enum Seen {
     Done(String),
     NotYet(String),
 }
 
-/// Looks until it is done or `deadline` has come; then the last words are why.
+/// Polls until done or until `deadline`. On timeout, the last progress message is the reason.
 async fn until<F, L>(
     deadline: Instant,
     step: &mut Running,
@@ -125,10 +125,10 @@ pub async fn certificates(
     })
 }
 
-/// Waits until every agent is of the new kind and ready.
+/// Waits until every agent pod is updated and ready.
 ///
 /// # Errors
-/// When they aren't in time: why not, with the last line of the log of one that ended.
+/// On timeout, with the reason and the last log line of a crashed container.
 pub async fn agent(
     cluster: &Cluster,
     namespace: &str,
@@ -163,7 +163,7 @@ async fn pods(cluster: &Cluster, namespace: &str, labels: &str) -> Result<Vec<Po
     cluster.ask("list pods", live::labelled(&cluster.client, namespace, labels)).await
 }
 
-/// The youngest first: those of the newest kind.
+/// The pods that aren't terminating, newest first, so that the latest revision leads.
 fn newest(mut pods: Vec<Pod>) -> Vec<Pod> {
     pods.retain(|pod| pod.metadata.deletion_timestamp.is_none());
     pods.sort_by_key(|pod| std::cmp::Reverse(pod.metadata.creation_timestamp.as_ref().map(|time| time.0)));

@@ -1,4 +1,4 @@
-//! Progress on stderr: a spinner on a terminal, a line where something changes elsewhere.
+//! Progress on stderr: a spinner on a terminal, otherwise one line per change.
 
 use std::io::{IsTerminal, stderr};
 use std::time::Duration;
@@ -8,10 +8,10 @@ use indicatif::{ProgressBar, ProgressStyle};
 use crate::render::printer::Printer;
 use crate::render::style::Mark;
 
-/// Columns of a step's name.
+/// The width of a step's name, in columns.
 const NAME: usize = 28;
 
-/// One step that goes on.
+/// A step in progress.
 pub struct Running {
     words: String,
     spinner: Option<ProgressBar>,
@@ -34,7 +34,7 @@ impl Running {
         Self { words: words.to_owned(), spinner, told: String::new() }
     }
 
-    /// Says how it goes.
+    /// Reports progress.
     pub fn tell(&mut self, how: &str, printer: &mut Printer<'_>) {
         if self.told == how {
             return;
@@ -46,7 +46,7 @@ impl Running {
         }
     }
 
-    /// Counts what is quickly done: only shown where it is overwritten at once.
+    /// Shows a fast-changing counter, only on a terminal, where it is overwritten in place.
     pub fn count(&self, done: usize, of: usize) {
         if let Some(spinner) = &self.spinner {
             spinner.set_message(format!("{done} of {of}"));
@@ -62,7 +62,7 @@ impl Running {
     }
 }
 
-/// The line of a step: its sign, its name, and how it goes.
+/// The line of a step: its symbol, name and status.
 pub(crate) fn line(sign: &str, words: &str, how: &str) -> String {
     format!("  {sign} {words:NAME$} {how}").trim_end().to_owned()
 }

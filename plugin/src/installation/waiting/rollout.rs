@@ -1,29 +1,29 @@
-//! How far a Deployment has come, and why its pods aren't ready: a reading of the objects.
+//! A Deployment's rollout progress, and why its pods aren't ready, derived from their statuses.
 
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 
-/// How far it has come.
+/// The progress of a rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// Every replica is of the newest kind and ready.
+    /// Every replica is updated and ready.
     Ready(String),
-    /// Not yet, because.
+    /// Not ready yet, for this reason.
     Waiting(String),
 }
 
-/// A pod that doesn't come up, for a look into its log.
+/// A pod that fails to start, whose log is worth reading.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Crashed {
     /// Its name.
     pub pod: String,
-    /// The container that ends.
+    /// The failing container.
     pub container: String,
-    /// Whether the log of the one before is meant.
+    /// Whether to read the log of the previous container instance.
     pub previous: bool,
 }
 
-/// How far `deployment` with `pods` has come.
+/// The rollout progress of `deployment`, given its `pods`.
 #[must_use]
 pub fn progress(deployment: &Deployment, pods: &[Pod]) -> Progress {
     let wanted = deployment.spec.as_ref().and_then(|spec| spec.replicas).unwrap_or(1);
@@ -58,13 +58,13 @@ pub fn progress(deployment: &Deployment, pods: &[Pod]) -> Progress {
     Progress::Waiting(words)
 }
 
-/// What pods are waiting for: first what won't go away by itself.
+/// Why pods aren't ready, preferring reasons that won't resolve by themselves.
 #[must_use]
 pub fn waiting(pods: &[Pod]) -> Option<String> {
     pods.iter().find_map(obstacle).or_else(|| pods.iter().find_map(patience))
 }
 
-/// What keeps a pod from running that won't go away by waiting.
+/// Why a pod can't run, if waiting won't resolve it.
 fn obstacle(pod: &Pod) -> Option<String> {
     let status = pod.status.as_ref()?;
     let unschedulable = status
@@ -90,7 +90,7 @@ fn obstacle(pod: &Pod) -> Option<String> {
     })
 }
 
-/// What a pod is waiting for.
+/// The transient reason why a pod isn't ready.
 fn patience(pod: &Pod) -> Option<String> {
     let status = pod.status.as_ref()?;
     let container = status.container_statuses.as_ref().and_then(|containers| containers.first());
@@ -123,7 +123,7 @@ fn times(count: i32) -> String {
     }
 }
 
-/// A pod whose log says more.
+/// The first pod with an unready container that is running or has terminated, and so has a log.
 #[must_use]
 pub fn crashed(pods: &[Pod]) -> Option<Crashed> {
     pods.iter().find_map(|pod| {

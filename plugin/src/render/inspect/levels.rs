@@ -1,4 +1,4 @@
-//! How much proxies log, for people: a line for each.
+//! Renders the log levels of proxies, one line per proxy.
 
 use comfy_table::Cell;
 use gateway_shared::explain::words::age;
@@ -8,7 +8,7 @@ use super::resources::silent;
 use crate::render::style::Style;
 use crate::render::table::table as rows;
 
-/// How many loggers are named where there is little room.
+/// How many loggers are listed without `-o wide`.
 const SHOWN: usize = 4;
 
 /// The levels as a table.

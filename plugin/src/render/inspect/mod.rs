@@ -1,4 +1,4 @@
-//! What proxies have, count and log.
+//! Renders the resources, stats and log levels of proxies.
 
 pub mod levels;
 pub mod resources;

@@ -1,4 +1,4 @@
-//! Resources of Envoy's for people: what proxies have, in which versions, and what differs.
+//! Renders Envoy resources: what proxies have loaded, in which versions, and how it differs from what is served.
 
 use comfy_table::Cell;
 use gateway_shared::api::kubernetes::metadata::Timestamp;
@@ -13,10 +13,10 @@ use crate::args::inspect::config::Resource;
 use crate::render::style::{Mark, Style, Tone};
 use crate::render::table::{state, table as rows};
 
-/// How much of a fingerprint is shown where there is little room: enough to tell certificates apart.
+/// How many characters of a fingerprint are shown without `-o wide`: enough to tell certificates apart.
 const FINGERPRINT: usize = 23;
 
-/// What proxies have of one type: a line for each thing in it.
+/// The proxies' resources of one type, with one line per part of a resource.
 #[must_use]
 pub fn table(list: &ResourceList, kind: Resource, style: &Style, wide: bool) -> String {
     let mut header = match kind {
@@ -68,14 +68,14 @@ fn cells(item: &Held, part: &Part, kind: Resource, all: usize, style: &Style, wi
                 (day, fingerprint.unwrap_or(&certificate.fingerprint).to_owned())
             };
             let (until, fingerprint) = certificate.as_ref().map(shown).unwrap_or_default();
-            // A certificate is the rule, and needs no word.
+            // Most secrets are certificates, so that prefix is dropped.
             let names = what.strip_prefix("certificate for ").unwrap_or(what);
             vec![name, Cell::new(until), Cell::new(fingerprint), state, Cell::new(names)]
         }
     }
 }
 
-/// How a resource stands, and with how many proxies where these aren't `all`.
+/// The state of a resource, with the number of proxies if that is fewer than `all`.
 fn stands(item: &Held, all: usize, style: &Style) -> Cell {
     let (mark, word) = sign(item.state);
     let some = if item.proxies.len() < all { format!(" on {}", item.proxies.len()) } else { String::new() };
@@ -131,7 +131,7 @@ pub fn versions(list: &ResourceList, style: &Style, wide: bool) -> String {
         let mut cells = vec![
             Cell::new(&item.fleet),
             Cell::new(&item.resource_type),
-            // Of a hash its beginning is enough to tell it from others.
+            // A prefix of the hash is enough to tell versions apart.
             Cell::new(if wide { item.version.as_str() } else { item.version.get(..8).unwrap_or(&item.version) }),
             Cell::new(&item.name),
         ];

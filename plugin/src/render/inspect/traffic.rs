@@ -1,4 +1,4 @@
-//! Traffic for people: a line for each place, with a small chart of how it went.
+//! Renders traffic stats: one line per Gateway, Route or backend, with a sparkline.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use super::resources::silent;
 use crate::render::style::{Mark, Style};
 use crate::render::table::{state, table as rows};
 
-/// How many passed each place in steps of the same length, oldest first.
+/// The traffic count of each place per equal time step, oldest first.
 #[derive(Debug, Default)]
 pub struct History(BTreeMap<Place, Vec<u64>>);
 
 impl History {
-    /// The steps of a window.
+    /// Builds the history from the steps of a window.
     #[must_use]
     pub fn of(steps: &[Traffic]) -> Self {
         let mut history: BTreeMap<Place, Vec<u64>> = BTreeMap::new();
@@ -30,7 +30,8 @@ impl History {
     }
 }
 
-/// The figures as a table: Gateways, Routes, backends, those with errors first; and what isn't known below.
+/// The stats as a table: Gateways, Routes, then backends, each with errors first. Proxies that didn't respond are
+/// listed below.
 #[must_use]
 pub fn table(traffic: &Traffic, history: &History, style: &Style, wide: bool) -> String {
     let mut header = vec!["PLACE", "RATE", "ERRORS", "P50", "P99", "COURSE"];
@@ -40,7 +41,7 @@ pub fn table(traffic: &Traffic, history: &History, style: &Style, wide: bool) ->
     let sections = [&traffic.gateways, &traffic.routes, &traffic.backends];
     let sorted = sections.into_iter().flat_map(|flows| {
         let mut flows: Vec<&Flow> = flows.iter().collect();
-        // By their places otherwise, which stay where they are when it is printed again.
+        // The sort is stable, so rows otherwise keep their order by place between refreshes.
         flows.sort_by_key(|flow| flow.errors == 0);
         flows
     });
@@ -100,7 +101,7 @@ fn milliseconds(time: u64) -> String {
     }
 }
 
-/// A bar for each count, as high as it is beside the highest.
+/// A sparkline: one bar per count, scaled to the highest.
 fn chart(counts: &[u64], style: &Style) -> String {
     const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
     const PLAIN: [char; 8] = ['_', '.', ',', '-', '=', '+', '*', '#'];

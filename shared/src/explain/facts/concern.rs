@@ -1,4 +1,4 @@
-//! What an answer is about: which fleets, and which of their clusters. Nobody else has to be asked for it.
+//! The fleets and clusters that an answer covers. Only these have to be queried.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,22 +13,22 @@ use crate::gatewayapi::decision::{ParentDecision, ParentOutcome};
 use crate::gatewayapi::engine::assembly::RouteId;
 use crate::xds::rate_limit_service::CLUSTER;
 
-/// What an answer is about, by IR key.
+/// The clusters that an answer covers, by IR key.
 pub type Concern = BTreeMap<Arc<str>, Clusters>;
 
 /// Clusters of one fleet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Clusters {
-    /// These.
+    /// The clusters with these names.
     Named(BTreeSet<String>),
-    /// All there are.
+    /// All clusters.
     All,
-    /// None: what was delivered is all there is to know, and no Envoy has to be asked.
+    /// None: the delivery state is enough, and no Envoy has to be queried.
     Unasked,
 }
 
 impl Clusters {
-    /// Whether these are among them.
+    /// Whether this selection includes all of `others`.
     #[must_use]
     pub fn cover(&self, others: &Self) -> bool {
         match (self, others) {
@@ -48,7 +48,7 @@ impl Clusters {
     }
 }
 
-/// What the answers to `questions` are about.
+/// The fleets and clusters needed to answer `questions`.
 #[must_use]
 pub fn of_questions(facts: &Facts<'_>, questions: &[Question]) -> Concern {
     let objects =
@@ -56,7 +56,7 @@ pub fn of_questions(facts: &Facts<'_>, questions: &[Question]) -> Concern {
     of_objects(facts, objects)
 }
 
-/// What the answers about `objects` are about.
+/// The fleets and clusters needed to explain `objects`.
 #[must_use]
 pub fn of_objects(facts: &Facts<'_>, objects: impl IntoIterator<Item = (Kind, ObjectKey)>) -> Concern {
     let translation = &facts.outcome.translation;
@@ -88,7 +88,7 @@ pub fn of_objects(facts: &Facts<'_>, objects: impl IntoIterator<Item = (Kind, Ob
                     }
                 }
             }
-            // It is put on listeners and routes, and nothing stands behind it.
+            // It applies to listeners and routes, and has no backends.
             Kind::Written(kind) => {
                 let object = facts.outcome.resources.written().get(kind.names().kind, &key);
                 let fleets = object.map(|object| fleets_of(facts, object)).unwrap_or_default();
@@ -119,7 +119,7 @@ fn clusters_of(parent: &ParentDecision) -> BTreeSet<String> {
     of_http.chain(below).collect()
 }
 
-/// The objects that `filter` lets through.
+/// The objects that match `filter`.
 #[must_use]
 pub fn objects(facts: &Facts<'_>, filter: &Filter) -> Vec<(Kind, ObjectKey)> {
     let resources = &facts.outcome.resources;

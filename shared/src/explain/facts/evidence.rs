@@ -1,6 +1,7 @@
-//! What only a running agent knows: its snapshots, what proxies took, what Envoy says of itself, what runs.
+//! Live state from a running agent: its snapshots, what proxies ACKed, Envoy's admin data, and the infrastructure.
 //!
-//! Every part may be unknown, with the reason: a proxy that doesn't answer is one unknown, never a failed answer.
+//! Each part may be unknown, with a reason: an unresponsive proxy makes one value unknown and never fails the whole
+//! answer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use crate::xds::table::{ResourceType, Table};
 pub enum Known<T> {
     /// It is known.
     Is(T),
-    /// It isn't, because of this.
+    /// It is unknown, for this reason.
     Unknown(String),
 }
 
@@ -27,36 +28,36 @@ impl<T> Known<T> {
     }
 }
 
-/// What the agent knows beyond its last translation.
+/// The agent's live state, beyond its last translation.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct LiveEvidence {
-    /// By IR key: what the agent serves that fleet.
+    /// The live state of each fleet, by IR key.
     pub fleets: BTreeMap<Arc<str>, FleetEvidence>,
     /// The rate limit service; `None` where none is configured.
     pub rate_limits: Option<RateLimitFacts>,
-    /// The objects asked about whose status in the cluster is behind, with the generation that it is about where there is one.
+    /// The queried objects whose status in the cluster is stale, each with its observed generation, if any.
     pub stale: BTreeMap<Identity, Option<i64>>,
 }
 
-/// The service that counts requests for all proxies, as its control plane knows it.
+/// The state of the global rate limit service, as its control plane sees it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RateLimitFacts {
-    /// How many of its processes are connected to be told their limits.
+    /// How many of its processes are connected to receive their limits.
     pub connected: Known<usize>,
-    /// Why one refused the limits it was told last, in its own words.
+    /// The error message with which a process rejected the latest limits.
     pub refused: Option<String>,
-    /// Whether requests are refused while nobody counts them.
+    /// Whether requests are rejected while the service is unavailable.
     pub fail_closed: bool,
 }
 
-/// What the agent knows about one fleet.
+/// The live state of one fleet.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FleetEvidence {
     /// The snapshot that is being served.
     pub snapshot: Known<SnapshotFacts>,
     /// The proxies that are, or lately were, connected.
     pub proxies: Known<Vec<ProxyFacts>>,
-    /// What runs the proxies.
+    /// The infrastructure that runs the proxies.
     pub infra: Known<InfraFacts>,
 }
 
@@ -65,18 +66,18 @@ pub struct FleetEvidence {
 pub struct SnapshotFacts {
     /// What is served.
     pub table: Table,
-    /// Set when the last translation was not published and an older snapshot stays: the reason.
+    /// Why the last translation was not published, if an older snapshot is still being served.
     pub held_back: Option<String>,
 }
 
-/// One proxy. Agents tell each other of theirs in this form.
+/// One proxy. Agents exchange their proxies' state in this form.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ProxyFacts {
     /// Its node id: the pod's name in a cluster.
     pub node: String,
     /// The agent it is connected to: the name of its pod in a cluster, else empty.
     pub agent: String,
-    /// The version of its Envoy, as it says itself.
+    /// The Envoy version it reports.
     pub envoy: Option<String>,
     /// Whether it has a stream open.
     pub connected: bool,
@@ -84,15 +85,15 @@ pub struct ProxyFacts {
     pub connected_seconds: u64,
     /// Since when, in milliseconds since 1970.
     pub connected_at: u64,
-    /// The ledger: one row for each type it asked for.
+    /// The ledger: one row for each resource type it subscribed to.
     pub deliveries: Vec<Delivery>,
-    /// What its Envoy says of itself; `None` when it wasn't asked, since others of its fleet were, which are alike.
+    /// Data from its Envoy admin interface; `None` when it wasn't queried because equivalent proxies of its fleet were.
     #[serde(skip)]
     pub admin: Option<Known<AdminFacts>>,
 }
 
 impl ProxyFacts {
-    /// When it last took something new, in milliseconds since 1970; 0 for never.
+    /// When it last ACKed an update, in milliseconds since 1970; 0 for never.
     #[must_use]
     pub fn last_acknowledged(&self) -> u64 {
         let passages = self.deliveries.iter().flat_map(|row| &row.passages);
@@ -100,7 +101,7 @@ impl ProxyFacts {
     }
 }
 
-/// What happened to one type of resource at one proxy.
+/// The xDS delivery state of one resource type at one proxy.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Delivery {
     /// The type.
@@ -113,16 +114,16 @@ pub struct Delivery {
     pub acked_seconds: Option<u64>,
     /// The last rejection, until the proxy accepted a replacement of all it rejected.
     pub rejected: Option<Rejection>,
-    /// Changes that wait for others to be made first.
+    /// Updates that are held back until others have been applied.
     pub held: Vec<Held>,
     /// The last responses, oldest first.
     pub passages: Vec<Passage>,
 }
 
-/// When one response went out and was accepted, in milliseconds since 1970.
+/// When one response was sent and ACKed, in milliseconds since 1970.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Passage {
-    /// The version it was on the way to; an agent of an earlier release doesn't tell.
+    /// The target version of the response; not reported by agents of earlier releases.
     #[serde(default)]
     pub version: String,
     /// When it was sent.
@@ -136,7 +137,7 @@ pub struct Passage {
 pub struct Held {
     /// The resource.
     pub name: String,
-    /// Why it waits, in words.
+    /// Why it is held back.
     pub because: String,
 }
 
@@ -145,11 +146,11 @@ pub struct Held {
 pub struct Rejection {
     /// The version that was rejected.
     pub version: String,
-    /// Envoy's own words.
+    /// Envoy's error message.
     pub error: String,
     /// How long ago, in seconds.
     pub seconds_ago: u64,
-    /// The resources that were rejected, each with Envoy's words on it, as far as Envoy named them.
+    /// The rejected resources that Envoy named, each with its error message.
     pub resources: Vec<RejectedResource>,
 }
 
@@ -158,14 +159,14 @@ pub struct Rejection {
 pub struct RejectedResource {
     /// Its name.
     pub name: String,
-    /// Envoy's words on it.
+    /// Envoy's error message for it.
     pub error: String,
 }
 
-/// What Envoy's admin interface says.
+/// Data from Envoy's admin interface.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AdminFacts {
-    /// When it said so, in milliseconds since 1970.
+    /// When it was queried, in milliseconds since 1970.
     pub asked_at: u64,
     /// Listeners that take traffic.
     pub active_listeners: Vec<String>,
@@ -173,28 +174,28 @@ pub struct AdminFacts {
     pub warming_listeners: BTreeSet<String>,
     /// Route configurations that are loaded.
     pub routes: Vec<String>,
-    /// Routes that count in the place of newer ones: those of a listener whose successor isn't there yet.
+    /// Older routes still in effect, because their listener's replacement isn't active yet.
     pub older_routes: BTreeSet<String>,
     /// Clusters that wait for something, such as endpoints.
     pub warming_clusters: BTreeSet<String>,
     /// The clusters that can be used, with their endpoints.
     pub endpoints: BTreeMap<String, EndpointCount>,
-    /// Endpoints that count as healthy and are of no use all the same, in the order of their clusters' names.
+    /// Endpoints that are considered healthy but are failing, sorted by cluster name.
     pub ailing: Vec<Ailing>,
-    /// What was sent to the clusters that were asked for by name.
+    /// Request counts for the clusters that were queried by name.
     pub requests: BTreeMap<String, Requests>,
 }
 
 /// The requests a cluster counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Requests {
-    /// Since when, in milliseconds since 1970: then it was made.
+    /// When the cluster was created and counting began, in milliseconds since 1970.
     pub since: u64,
     /// How many were sent to its endpoints.
     pub sent: u64,
 }
 
-/// An endpoint that requests are sent to in vain.
+/// An endpoint to which requests fail.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ailing {
     /// The cluster it is in.
@@ -207,22 +208,22 @@ pub struct Ailing {
     pub what: Ailment,
 }
 
-/// What is wrong with an endpoint, by what Envoy counted.
+/// What is wrong with an endpoint, according to Envoy's counters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ailment {
-    /// It takes no connection.
+    /// It refuses connections.
     Refuses {
         /// How many attempts failed in that time.
         attempts: u64,
-        /// For how long at least; `None`: it never took one.
+        /// For at least how many seconds; `None` if it never accepted a connection.
         seconds: Option<u64>,
     },
-    /// Attempts to connect failed, and others went well: which came last isn't known.
+    /// Some connection attempts failed and others succeeded; which came last is unknown.
     MayRefuse {
         /// How many failed.
         attempts: u64,
     },
-    /// It takes connections, and answered no request well.
+    /// It accepts connections, but no request succeeded.
     Fails {
         /// How many failed.
         requests: u64,
@@ -238,19 +239,19 @@ pub struct EndpointCount {
     pub total: usize,
 }
 
-/// What runs the proxies of a fleet.
+/// The infrastructure that runs a fleet's proxies.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct InfraFacts {
-    /// How many proxies are wanted.
+    /// The desired number of proxies.
     pub wanted: usize,
     /// How many are ready.
     pub ready: usize,
-    /// Whether clients come through a Service, which sends them to those that are ready alone.
+    /// Whether clients connect through a Service, which only routes to ready proxies.
     pub behind_service: bool,
     /// Where clients reach them.
     pub addresses: Vec<String>,
-    /// What went wrong last, in words.
+    /// The most recent error message.
     pub trouble: Option<String>,
-    /// The command that ends that, where there is one.
+    /// The command that fixes the error, if there is one.
     pub remedy: Option<String>,
 }

@@ -1,4 +1,4 @@
-//! Which resource of a fleet holds what, read off the resources themselves.
+//! An index of the references between a fleet's xDS resources, built by decoding them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,10 +19,10 @@ use rustc_hash::FxHashMap;
 use crate::xds::table::route_configuration::hosts;
 use crate::xds::table::{ResourceType, Table};
 
-/// Which resource of a table holds what.
+/// An index of the references between a table's resources.
 #[derive(Debug, Default)]
 pub(crate) struct Index {
-    /// By route configuration: the listener that takes it.
+    /// By route configuration: the listener that uses it.
     pub(super) listeners: BTreeMap<String, String>,
     /// By cluster: the listeners that send connections or datagrams straight to it.
     pub(super) proxied: BTreeMap<String, BTreeSet<String>>,
@@ -82,13 +82,13 @@ pub(crate) fn udp_clusters(config: &Any) -> Option<String> {
     }
     let proxy = UdpProxyConfig::decode(config.value.as_slice()).ok()?;
     let UdpRouteSpecifier::Matcher(matcher) = proxy.route_specifier? else { return None };
-    // A UDP listener has one route, which is taken whatever comes.
+    // A UDP listener has a single route, which matches everything.
     let OnMatch::Action(action) = matcher.on_no_match?.on_match? else { return None };
     let route = UdpRoute::decode(action.typed_config?.value.as_slice()).ok()?;
     Some(route.cluster)
 }
 
-/// The route configurations that a filter chain asks for.
+/// The route configurations that a filter chain requests over RDS.
 pub(crate) fn route_configurations(chain: &FilterChain) -> impl Iterator<Item = String> {
     chain.filters.iter().filter_map(|filter| {
         let Some(ConfigType::TypedConfig(config)) = &filter.config_type else { return None };

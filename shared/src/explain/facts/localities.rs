@@ -1,4 +1,4 @@
-//! What stands behind a cluster, in the groups that discovery tells: each has the endpoints of one object.
+//! A cluster's endpoints, grouped by locality: each locality holds the endpoints of one object.
 
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use envoy_types::pb::envoy::config::core::v3::Metadata;
@@ -12,7 +12,7 @@ use crate::xds::table::{ResourceType, Table};
 /// The endpoints of one object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Locality {
-    /// The region by which Envoy tells the group from others.
+    /// The region that identifies the locality in Envoy.
     pub region: String,
     /// The object.
     pub object: Subject,
@@ -22,7 +22,7 @@ pub struct Locality {
     pub endpoints: usize,
 }
 
-/// The groups behind a cluster of `table` whose object is known.
+/// The localities of a cluster in `table` whose source object is known.
 #[must_use]
 pub fn localities(table: &Table, cluster: &str) -> Vec<Locality> {
     let sent = table.of(ResourceType::Endpoints).get(cluster);
@@ -40,7 +40,7 @@ pub fn localities(table: &Table, cluster: &str) -> Vec<Locality> {
     known.collect()
 }
 
-/// The object that metadata of ours names, with its port.
+/// The object and port named in our `envoy-gateway` filter metadata.
 pub(crate) fn named_in(metadata: &Metadata) -> Option<(Subject, Option<String>)> {
     let resources = metadata.filter_metadata.get("envoy-gateway")?.fields.get("resources")?.kind.as_ref()?;
     let Value::ListValue(resources) = resources else { return None };

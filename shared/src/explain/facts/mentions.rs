@@ -1,4 +1,4 @@
-//! Where objects turn up that only extension servers know: on which routes, and in what servers are asked.
+//! Where extension resources are used: on which routes, and in which requests to extension servers.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -21,27 +21,27 @@ pub(in crate::explain) struct Reference {
     pub(in crate::explain) route: Arc<str>,
 }
 
-/// A question that a server gets an object with.
+/// An extension server request that includes an object.
 #[derive(Clone, Debug)]
 pub(in crate::explain) struct Asked {
-    /// The fleet it is about.
+    /// The fleet it is for.
     pub(in crate::explain) ir_key: Arc<str>,
-    /// What its answer stands under.
+    /// The ID that its response is stored under.
     pub(in crate::explain) id: QuestionId,
-    /// The question.
+    /// The request.
     pub(in crate::explain) question: Arc<Question>,
 }
 
-/// Where one object turns up.
+/// Where one object is used.
 #[derive(Clone, Debug, Default)]
 pub(in crate::explain) struct Mentions {
     /// The routes that refer to it.
     pub(in crate::explain) references: Vec<Reference>,
-    /// The questions that it is part of.
+    /// The extension server requests that include it.
     pub(in crate::explain) asked: Vec<Asked>,
 }
 
-/// Where each object turns up, by its text: nothing else of it is told to servers.
+/// Where each object is used, keyed by its serialized manifest, which is all that servers receive of it.
 #[derive(Debug, Default)]
 pub(super) struct AllMentions(HashMap<Bytes, Mentions>);
 

@@ -1,4 +1,4 @@
-//! Everything an answer may rest on, in one place: the last translation, where objects were written, what is live.
+//! All inputs to an answer: the last translation, the source locations of objects, and live state.
 
 pub mod concern;
 pub mod evidence;
@@ -37,21 +37,21 @@ use nameable::Nameable;
 use origins::Sources;
 use usage::Usage;
 
-/// What answers are made from.
+/// The inputs that answers are built from.
 pub struct Facts<'a> {
     /// The last translation.
     pub outcome: &'a Outcome,
-    /// Where objects were written.
+    /// The source locations of objects.
     pub sources: &'a Sources,
-    /// What a running agent knows; none when none was asked.
+    /// Live state from a running agent; `None` when no agent was queried.
     pub live: Option<&'a LiveEvidence>,
-    /// By IR key: which resource of the fleet holds what. Filled as it is asked for.
+    /// The resource index of each fleet, by IR key. Filled lazily.
     indexes: RefCell<BTreeMap<Arc<str>, Rc<Index>>>,
-    /// By kind: what its objects are used for. Filled as it is asked for.
+    /// The usage of objects, by kind. Filled lazily.
     usages: RefCell<BTreeMap<ObjectKind, Rc<BTreeMap<ObjectKey, Usage>>>>,
-    /// Where objects for extension servers turn up, once somebody asks.
+    /// Where extension resources are used. Computed on first use.
     mentions: OnceCell<AllMentions>,
-    /// Which objects advice may name.
+    /// Which objects suggestions may name.
     nameable: Nameable,
 }
 
@@ -59,7 +59,7 @@ pub struct Facts<'a> {
 pub const NO_AGENT: &str = "only files were read";
 
 impl<'a> Facts<'a> {
-    /// What is known from a translation and its files alone, or from a running agent too.
+    /// Facts from a translation and its files, and optionally from a running agent.
     #[must_use]
     pub const fn new(outcome: &'a Outcome, sources: &'a Sources, live: Option<&'a LiveEvidence>) -> Self {
         Self {
@@ -73,13 +73,13 @@ impl<'a> Facts<'a> {
         }
     }
 
-    /// The same, with advice that names no other objects than these.
+    /// Restricts suggestions to the objects that `nameable` allows.
     #[must_use]
     pub fn naming(self, nameable: Nameable) -> Self {
         Self { nameable, ..self }
     }
 
-    /// Those of `keys`, objects of `resource`, that advice may name.
+    /// Filters `keys`, objects of `resource`, to those that suggestions may name.
     pub(crate) fn nameable(&self, resource: &str, keys: impl Iterator<Item = ObjectKey>) -> Vec<ObjectKey> {
         keys.filter(|key| self.nameable.allows(resource, &key.namespace)).collect()
     }
@@ -89,8 +89,8 @@ impl<'a> Facts<'a> {
         self.nameable.allows(kind.names().plural, &key.namespace)
     }
 
-    /// The object whose name is most like that of `key`, which isn't there: of the same kind and namespace, and one that
-    /// advice may name.
+    /// The object whose name is most similar to the missing `key`, among those of the same kind and namespace that
+    /// suggestions may name.
     pub(super) fn near(&self, kind: &str, key: &ObjectKey) -> Option<ObjectKey> {
         let resource = ObjectKind::named(kind)?.names().plural;
         let keys = self.nameable(resource, self.outcome.resources.keys_in(kind, &key.namespace).into_iter());
@@ -98,7 +98,7 @@ impl<'a> Facts<'a> {
         keys.into_iter().find(|key| Some(&*key.name) == near.as_deref())
     }
 
-    /// That there is no object of `kind` that advice may name.
+    /// The message for when there is no object of `kind` that suggestions may name.
     pub(super) fn none_of(&self, kind: &str) -> String {
         match self.nameable {
             Nameable::Everything => format!("no {kind} at all"),
@@ -110,7 +110,7 @@ impl<'a> Facts<'a> {
     #[must_use]
     pub fn subject(&self, kind: &str, key: &ObjectKey) -> Subject {
         let generation = self.outcome.resources.metadata(kind, key).map(|metadata| metadata.generation);
-        // One for an extension server says itself what it is.
+        // The key of an extension resource includes its real kind.
         let extension = of_extension_key(key).filter(|_| kind == ObjectKind::Extension.names().kind);
         let (own_kind, name) = extension.map_or((kind, &*key.name), |(_, kind, name)| (kind, name));
         Subject {
@@ -140,16 +140,16 @@ impl<'a> Facts<'a> {
         route.and_then(|route| route.manifest().ok()).unwrap_or(Value::Null)
     }
 
-    /// What the agent knows about one fleet, or why it isn't known.
+    /// The live state of one fleet.
     ///
     /// # Errors
-    /// The reason, as it stands behind `unknown, because`.
+    /// Why it is unknown, worded to follow `unknown, because`.
     pub fn fleet(&self, ir_key: &str) -> Result<&'a FleetEvidence, String> {
         let live = self.live.ok_or_else(|| NO_AGENT.to_owned())?;
         live.fleets.get(ir_key).ok_or_else(|| format!("the agent knows nothing of a fleet {ir_key} yet"))
     }
 
-    /// What runs the proxies of one fleet, where that is known.
+    /// The infrastructure state of one fleet, if known.
     #[must_use]
     pub fn infra(&self, ir_key: &str) -> Option<&'a InfraFacts> {
         match &self.fleet(ir_key).ok()?.infra {
@@ -158,10 +158,10 @@ impl<'a> Facts<'a> {
         }
     }
 
-    /// The resources one fleet is served (or, without an agent, would be), or why they aren't known.
+    /// The resources that are served to one fleet (or, without an agent, would be).
     ///
     /// # Errors
-    /// The reason, as it stands behind `unknown, because`.
+    /// Why they are unknown, worded to follow `unknown, because`.
     pub fn table(&self, ir_key: &str) -> Result<&'a Table, String> {
         if let Ok(fleet) = self.fleet(ir_key) {
             return match &fleet.snapshot {
@@ -173,12 +173,12 @@ impl<'a> Facts<'a> {
         snapshot.map(|snapshot| &*snapshot.table).ok_or_else(|| format!("there is no snapshot for {ir_key}"))
     }
 
-    /// Where an object turns up that only extension servers know.
+    /// Where an extension resource is used.
     pub(super) fn mentions(&self, object: &Written) -> Mentions {
         self.mentions.get_or_init(|| AllMentions::of(self.outcome)).about(object)
     }
 
-    /// What the objects of `kind` are used for, by their keys; those that aren't used are missing.
+    /// The usage of the objects of `kind`, by key; unused objects are omitted.
     pub(super) fn usages(&self, kind: ObjectKind) -> Rc<BTreeMap<ObjectKey, Usage>> {
         if let Some(known) = self.usages.borrow().get(&kind) {
             return Rc::clone(known);
@@ -190,7 +190,7 @@ impl<'a> Facts<'a> {
         usages
     }
 
-    /// Which resource of the fleet holds what.
+    /// The resource index of a fleet.
     pub(super) fn index(&self, ir_key: &Arc<str>) -> Rc<Index> {
         if let Some(known) = self.indexes.borrow().get(ir_key) {
             return Rc::clone(known);
@@ -206,14 +206,14 @@ pub(super) fn manifest_of<T: Object + Serialize>(object: &T) -> Value {
     manifest(object).unwrap_or(Value::Null)
 }
 
-/// What stands at `path` of `manifest`.
+/// The value at `path` in `manifest`.
 pub(super) fn value_at<'v>(manifest: &'v Value, path: &str) -> Option<&'v Value> {
     manifest.pointer(&pointer(path))
 }
 
-/// The reference to an object at `path` of `manifest`, or around it, and where that is.
+/// The object reference at or enclosing `path` in `manifest`, with its path.
 pub(super) fn reference_at<'v, 'p>(manifest: &'v Value, path: &'p str) -> Option<(&'p str, &'v Value)> {
-    // Many things have names; only the field tells that this is one of an object.
+    // Many values have a `name`; only the field name shows that this one is an object reference.
     let is_reference = |(path, value): &(&str, &Value)| {
         let field = path.rsplit('.').next().unwrap_or_default().split('[').next().unwrap_or_default();
         let refers = ["Ref", "Refs", "Secret"].iter().any(|ending| field.ends_with(ending)) || field == "users";

@@ -1,10 +1,10 @@
-//! Which objects an answer may name as advice, such as "did you mean": who asks has to have the right to know them.
+//! Which objects an answer may name in suggestions such as "did you mean": the caller must be authorized to see them.
 
 use std::collections::BTreeSet;
 
 use crate::api::kinds::ObjectKind;
 
-/// The resources that advice names, beside the kind that is asked about: API group and plural.
+/// The resources that suggestions may name besides the queried kind, as API group and plural.
 pub const ADVISED: [(&str, &str); 8] = [
     resource(ObjectKind::Gateway),
     resource(ObjectKind::HttpRoute),
@@ -20,13 +20,13 @@ const fn resource(kind: ObjectKind) -> (&'static str, &'static str) {
     (kind.names().group, kind.names().plural)
 }
 
-/// What may be named.
+/// The objects that suggestions may name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Nameable {
-    /// Everything: who asks has all of it before them.
+    /// All objects: the caller already has access to them.
     #[default]
     Everything,
-    /// Only objects of these resources (plurals), in these namespaces; in all where none is named.
+    /// Only objects of these resources (plurals) in these namespaces; `None` means all namespaces.
     Only(BTreeSet<(&'static str, Option<String>)>),
 }
 

@@ -1,4 +1,4 @@
-//! Which names go with which object: object ⇄ IR ⇄ Envoy resources.
+//! Maps names between objects, the IR and Envoy resources.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use crate::xds::plain_name;
 use crate::xds::rate_limit_service;
 use crate::xds::table::{ResourceType, Table};
 
-/// What an object became in one fleet, by name.
+/// The names of the Envoy resources generated from an object in one fleet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pieces {
     /// Envoy listeners.
@@ -39,10 +39,10 @@ pub struct Pieces {
     pub counted: bool,
 }
 
-/// What an object became, by the IR key of the fleet.
+/// The Envoy resources generated from an object, by the fleet's IR key.
 pub type Provenance = BTreeMap<Arc<str>, Pieces>;
 
-/// The object and rule that something of Envoy's is named after.
+/// The object and rule that an Envoy resource is named after.
 pub(crate) fn origin(facts: &Facts<'_>, name: &str) -> Option<(Subject, Option<usize>)> {
     let mut steps = name.split('/');
     let kind = Kind::parse(steps.next()?)?;
@@ -50,7 +50,7 @@ pub(crate) fn origin(facts: &Facts<'_>, name: &str) -> Option<(Subject, Option<u
     Some((facts.subject(kind.kind(), &key), rule_of(name)))
 }
 
-/// What a Route became through `parents`.
+/// The Envoy resources generated from a Route for `parents`.
 pub(in crate::explain) fn of_route(facts: &Facts<'_>, parents: &[&ParentDecision]) -> Provenance {
     let mut provenance = Provenance::new();
     for parent in parents {
@@ -67,7 +67,7 @@ pub(in crate::explain) fn of_route(facts: &Facts<'_>, parents: &[&ParentDecision
                 let listeners = clusters.iter().filter_map(|name| index.proxied.get(name)).flatten();
                 pieces.listeners.extend(listeners.cloned());
                 if pieces.listeners.is_empty() {
-                    // One that is nowhere has to be looked for under its own name.
+                    // If no listener is in the index, fall back to the IR listener's name.
                     pieces.listeners.insert(listener.ir_name.to_string());
                 }
                 pieces.clusters.extend(clusters);
@@ -77,7 +77,7 @@ pub(in crate::explain) fn of_route(facts: &Facts<'_>, parents: &[&ParentDecision
             }
             let pieces = provenance.entry(Arc::clone(ir_key)).or_default();
             for route in routes {
-                // A route that is nowhere has to be looked for under its listener's own name.
+                // If the route isn't in the index, fall back to its listener's name.
                 let host = index.hosts.get(&*route.name);
                 let configuration = host.map_or(&*listener.ir_name, |(configuration, _)| configuration);
                 pieces.listeners.extend(index.listeners.get(configuration).cloned());
@@ -100,15 +100,15 @@ pub(in crate::explain) fn of_fleets<'k>(
     let mut provenance = entries_of(facts, fleets);
     for (ir_key, pieces) in &mut provenance {
         pieces.clusters = facts.table(ir_key).map(|table| names(table, ResourceType::Cluster)).unwrap_or_default();
-        // Nothing is to stand behind that one.
+        // This cluster is meant to have no endpoints.
         pieces.clusters.remove(empty::NAME);
-        // What is behind this one is judged by what it is for.
+        // The rate limit service's cluster is checked separately.
         pieces.counted = pieces.clusters.remove(rate_limit_service::CLUSTER);
     }
     provenance
 }
 
-/// The listeners and route configurations in the snapshots of `fleets`, and nothing behind them.
+/// The listeners and route configurations in the snapshots of `fleets`, without clusters.
 pub(in crate::explain) fn entries_of<'k>(
     facts: &Facts<'_>,
     fleets: impl IntoIterator<Item = &'k Arc<str>>,
@@ -128,12 +128,12 @@ fn names(table: &Table, kind: ResourceType) -> BTreeSet<String> {
     table.of(kind).iter().map(|resource| resource.name.to_string()).collect()
 }
 
-/// The fleets that a policy has to do with.
+/// The fleets that a policy affects.
 pub(in crate::explain) fn fleets_of(facts: &Facts<'_>, policy: &Written) -> BTreeSet<Arc<str>> {
     neighbours(facts, policy).into_keys().collect()
 }
 
-/// The listeners and route configurations that a policy has to do with, and nothing behind them.
+/// The listeners and route configurations that a policy affects, without clusters.
 pub(in crate::explain) fn of_policy(facts: &Facts<'_>, policy: &Written) -> Provenance {
     let neighbours = neighbours(facts, policy);
     let mut provenance = entries_of(facts, neighbours.keys());
@@ -146,7 +146,7 @@ pub(in crate::explain) fn of_policy(facts: &Facts<'_>, policy: &Written) -> Prov
     provenance
 }
 
-/// The listeners and route configurations of the port of `listener`, and nothing behind them.
+/// The listeners and route configurations on the port of `listener`, without clusters.
 pub(in crate::explain) fn of_listener(
     facts: &Facts<'_>,
     gateway: &GatewayContext,
@@ -159,13 +159,13 @@ pub(in crate::explain) fn of_listener(
     provenance
 }
 
-/// The clusters that one rule of a Route sends to, with those of services it can't do without.
+/// The clusters that one rule of a Route sends to, plus those of the external services it requires.
 pub(in crate::explain) fn of_rule(route: &RouteFragment, rule: usize) -> Provenance {
     let mut provenance = Provenance::new();
     for parent in &route.parents {
         let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else { continue };
         let of_http = routes_of(parent, rule).flat_map(|route| clusters(route).chain(gatekeepers(route)));
-        // Below HTTP a Route has one rule.
+        // TLS, TCP and UDP Routes have a single rule.
         let below = parent.below_http().filter_map(|(_, route)| only_cluster(route.destination()?));
         let pieces = provenance.entry(Arc::clone(ir_key)).or_default();
         pieces.clusters.extend(of_http.chain(below));
@@ -174,13 +174,13 @@ pub(in crate::explain) fn of_rule(route: &RouteFragment, rule: usize) -> Provena
     provenance
 }
 
-/// The IR routes that one rule became.
+/// The IR routes generated from one rule.
 pub(in crate::explain) fn routes_of(parent: &ParentDecision, rule: usize) -> impl Iterator<Item = &Arc<HttpRoute>> {
     parent.attachments().flat_map(|(_, _, routes)| routes).filter(move |route| rule_of(&route.name) == Some(rule))
 }
 
-/// By fleet: the listeners that share a port with those a policy is on, by their names in the IR; nothing where it is on a
-/// whole class.
+/// By fleet: the IR names of the listeners that share a port with a policy's targets; `None` if it targets a whole
+/// GatewayClass.
 fn neighbours(facts: &Facts<'_>, policy: &Written) -> BTreeMap<Arc<str>, Option<BTreeSet<Arc<str>>>> {
     let (resources, translation) = (&facts.outcome.resources, &facts.outcome.translation);
     let mut found: BTreeMap<Arc<str>, Option<BTreeSet<Arc<str>>>> = BTreeMap::new();
@@ -215,23 +215,23 @@ fn neighbours(facts: &Facts<'_>, policy: &Written) -> BTreeMap<Arc<str>, Option<
 }
 
 impl Pieces {
-    /// Leaves listeners and route configurations of ports alone on which one of these IR listeners is.
+    /// Keeps only the listeners and route configurations on the ports of these IR listeners.
     fn keep_ports_of(&mut self, listeners: &BTreeSet<Arc<str>>) {
-        // What a port has is named after one of its listeners.
+        // A port's resources are named after one of its listeners.
         let is_of_port = |name: &String| {
             let name = plain_name(name);
             listeners.contains(name) || name.strip_suffix("-quic").is_some_and(|name| listeners.contains(name))
         };
         for names in [&mut self.listeners, &mut self.route_configurations] {
             let near: BTreeSet<String> = names.iter().filter(|name| is_of_port(name)).cloned().collect();
-            // With names of the second scheme nothing tells.
+            // Names in the V2 naming scheme don't identify the listener, so keep them all.
             if !near.is_empty() {
                 *names = near;
             }
         }
     }
 
-    /// Every resource, by type and name, in the order they are named in summaries.
+    /// Every resource, by type and name, in the order that summaries list them.
     pub(in crate::explain) fn resources(&self) -> impl Iterator<Item = (ResourceType, &str)> {
         let Self { listeners, route_configurations, clusters, virtual_hosts: _, routes: _, counted: _ } = self;
         let listeners = listeners.iter().map(|name| (ResourceType::Listener, name.as_str()));
@@ -262,7 +262,7 @@ pub(in crate::explain) fn clusters(route: &HttpRoute) -> impl Iterator<Item = St
     let own = route.destination.as_deref().into_iter().flat_map(|destination| {
         let shared = destination.backend_cluster_refs.iter().map(|shared| shared.name.to_string());
         let splits = route.needs_cluster_per_setting() || !destination.backend_cluster_refs.is_empty();
-        // Envoy answers itself for backends without endpoints.
+        // For backends without endpoints, Envoy sends a direct response.
         let used = destination.settings.iter().filter(|it| !it.endpoints.is_empty() || it.is_dynamic_resolver);
         let each = used.filter(move |_| splits).map(|setting| setting.name.to_string());
         (!splits).then(|| only_cluster(destination)).flatten().into_iter().chain(each).chain(shared)
@@ -270,7 +270,7 @@ pub(in crate::explain) fn clusters(route: &HttpRoute) -> impl Iterator<Item = St
     own.chain(route.mirrors.iter().filter_map(|mirror| only_cluster(&mirror.destination)))
 }
 
-/// The clusters of services without whose answer no request to `route` gets through.
+/// The clusters of the ext_authz and ext_proc services that must respond for a request to `route` to succeed.
 pub(super) fn gatekeepers(route: &HttpRoute) -> impl Iterator<Item = String> {
     let auth = route.security.as_ref().and_then(|security| security.ext_auth.as_deref());
     let auth = auth.filter(|auth| auth.fail_open != Some(true)).and_then(|auth| {
@@ -289,7 +289,7 @@ pub(super) fn is_counted(route: &HttpRoute) -> bool {
     limits.is_some_and(|limits| limits.global.is_some())
 }
 
-/// Whether a policy has the rate limit service count requests.
+/// Whether a policy configures a global rate limit.
 #[must_use]
 pub fn has_counted(policy: &Written) -> bool {
     policy.id.kind == WrittenKind::BackendTrafficPolicy && policy.spec.pointer("/rateLimit/global").is_some()
@@ -301,7 +301,7 @@ pub(in crate::explain) fn only_cluster(destination: &RouteDestination) -> Option
     shared.or_else(|| destination.settings.iter().any(|it| !it.invalid).then(|| destination.name.to_string()))
 }
 
-/// The same for a report.
+/// Converts `provenance` to its report form.
 pub(in crate::explain) fn for_report(provenance: &Provenance) -> Vec<Became> {
     let list = |names: &BTreeSet<String>| names.iter().cloned().collect();
     let became = provenance.iter().map(|(fleet, pieces)| {

@@ -1,5 +1,4 @@
-//! What files say about an object beyond the object itself: why it can't be read, what of it nobody knows, and whether it
-//! is still what they say.
+//! Findings from an object's source file: parse errors, unknown fields, and whether an older version is still in use.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,18 +16,18 @@ use crate::explain::report::{Fact, Finding, Layer, LayerName, Severity, Subject,
 use crate::resources::decode::Finding as Remark;
 use crate::schema::Instead;
 
-/// The finding on a fault that keeps `subject` from being read.
+/// The finding for a fault that keeps `subject` from being read.
 pub(in crate::explain) fn broken(fault: &Remark, subject: &Subject) -> Finding {
     said(catalogue::FILE_BROKEN, fault, subject).fix(format!("correct {}, then ask again", fault.place()))
 }
 
-/// `layers` with what files say about their object.
+/// Adds the faults and warnings from the object's source file to `layers`.
 pub(in crate::explain) fn remarked(facts: &Facts<'_>, subject: &Subject, mut layers: Vec<Layer>) -> Vec<Layer> {
     let key = ObjectKey::new(&subject.namespace, &subject.name);
     let Some(attachment) = layers.first_mut().filter(|layer| layer.name == LayerName::Attachment) else {
         return layers;
     };
-    // What is wrong with a policy is told where it is judged.
+    // A policy's invalid fields are already reported where the policy is evaluated.
     let policy = facts.outcome.resources.written().get(&subject.kind, &key);
     let is_told =
         |it: &&Remark| policy.is_some_and(|policy| policy.refusals.iter().any(|refusal| refusal.path == it.field()));
@@ -38,7 +37,7 @@ pub(in crate::explain) fn remarked(facts: &Facts<'_>, subject: &Subject, mut lay
         let finding = said(catalogue::FIELD_NOT_READ, remark, subject);
         let meant = remark.instead.as_ref().map(|instead| &instead.path);
         match attachment.findings.iter_mut().find(|missing| meant.is_some() && missing.path.as_ref() == meant) {
-            // What is missing is there under another name.
+            // The missing field is present under another name.
             Some(missing) => {
                 let Finding { object, path, fix, .. } = finding;
                 *missing = Finding { object, path, fix, ..missing.clone() };
@@ -50,7 +49,7 @@ pub(in crate::explain) fn remarked(facts: &Facts<'_>, subject: &Subject, mut lay
     let is_kept = facts.sources.kept.contains(&(subject.kind.clone(), key.clone()));
     let faults = facts.sources.faults_of(&subject.kind, &key);
     let faults = faults.into_iter().filter(|fault| is_kept || fault.is_about(&subject.kind, &key));
-    // It may stand there still, as a kind or in a version that nobody knows.
+    // The object may still be in the file, with an unknown kind or version.
     let passed_over = facts.sources.warnings.iter().filter(|it| is_kept && it.passes_over(&key));
     let faults = faults.chain(passed_over);
     let mut findings: Vec<Finding> = faults.map(|fault| broken(fault, subject)).collect();
@@ -67,7 +66,7 @@ pub(in crate::explain) fn remarked(facts: &Facts<'_>, subject: &Subject, mut lay
     layers
 }
 
-/// What mends the field at `path` of `subject`, where its file shows what was meant.
+/// The fixes for the field at `path` of `subject`, if its file shows what was intended.
 pub(in crate::explain) fn meant(facts: &Facts<'_>, subject: &Subject, path: &str) -> Option<Vec<Fix>> {
     let key = ObjectKey::new(&subject.namespace, &subject.name);
     let remarks = facts.sources.warnings.iter().filter(|it| it.instead.is_some() && it.field() == path);
@@ -75,7 +74,8 @@ pub(in crate::explain) fn meant(facts: &Facts<'_>, subject: &Subject, path: &str
     Some(said(catalogue::FIELD_NOT_READ, remark, subject).fix)
 }
 
-/// `layers` with what files say about other objects that theirs needs: one can't be read, or is served as it was before.
+/// Adds to `layers` the file faults of the object's dependencies, which are either unreadable or served at their
+/// previous version.
 pub(in crate::explain) fn needing(facts: &Facts<'_>, subject: &Subject, mut layers: Vec<Layer>) -> Vec<Layer> {
     let Some(attachment) = layers.first_mut().filter(|_| !facts.sources.faults.is_empty()) else { return layers };
     let own = (subject.kind.clone(), ObjectKey::new(&subject.namespace, &subject.name));
@@ -117,7 +117,7 @@ fn policies_on<'i>(facts: &Facts<'_>, objects: impl Iterator<Item = &'i Identity
     attached.map(|policy| (policy.id.kind.names().kind.to_owned(), policy.id.key.clone())).collect()
 }
 
-/// The objects (kind and key) that those of `open` refer to, and those that they refer to in turn.
+/// The objects (kind and key) that the objects in `open` refer to, directly or transitively.
 pub(in crate::explain) fn needed(facts: &Facts<'_>, mut open: Vec<Identity>) -> BTreeSet<Identity> {
     let mut found = BTreeSet::new();
     while let Some((kind, key)) = open.pop() {
@@ -133,7 +133,7 @@ pub(in crate::explain) fn needed(facts: &Facts<'_>, mut open: Vec<Identity>) -> 
     found
 }
 
-/// Every reference in `value`, an object in `namespace`: whatever has a kind and a name.
+/// Collects every reference (anything with a kind and a name) in `value`, an object in `namespace`.
 fn refers(value: &Value, namespace: &str, found: &mut Vec<Identity>) {
     match value {
         Value::Object(fields) => {
@@ -148,7 +148,7 @@ fn refers(value: &Value, namespace: &str, found: &mut Vec<Identity>) {
     }
 }
 
-/// What files say about their objects, as findings on them.
+/// The faults and warnings of all files, as findings.
 #[must_use]
 pub fn remarks(sources: &Sources) -> Vec<Finding> {
     let faults = sources.faults.iter().map(|fault| broken(fault, &named(fault)));
@@ -169,7 +169,7 @@ pub(in crate::explain) fn named(remark: &Remark) -> Subject {
     }
 }
 
-/// The finding on something about `subject` in a file.
+/// The finding for a file remark about `subject`.
 pub(in crate::explain) fn said(what: catalogue::Definition, remark: &Remark, subject: &Subject) -> Finding {
     let subject = Subject { origin: Some(remark.place()), ..subject.clone() };
     let field = remark.field();
@@ -177,7 +177,7 @@ pub(in crate::explain) fn said(what: catalogue::Definition, remark: &Remark, sub
     let finding = if field.is_empty() { finding } else { finding.at(field) };
     let Some(Instead { path, value }) = remark.instead.as_deref() else { return finding };
     let wrong = (path != field && !field.is_empty()).then(|| fix::remove(field));
-    // The kind may be what is wrong, and in its file the object goes by that.
+    // The kind itself may be wrong, and the patch must use the kind as written in the file.
     let written = remark.object.as_deref().and_then(|object| object.split(' ').next());
     let written = Subject { kind: written.unwrap_or(&subject.kind).to_owned(), ..subject };
     finding.fix(Fix::patch(&written, wrong.into_iter().chain([fix::set(path, value.clone())]).collect()))

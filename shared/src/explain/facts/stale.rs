@@ -1,4 +1,4 @@
-//! Statuses in a cluster that are missing or behind the generation of their object: whoever reads them is told what once was.
+//! Detects statuses in a cluster that are missing or older than their object's generation, and so are out of date.
 
 use serde::Deserialize;
 
@@ -7,7 +7,7 @@ use crate::api::kubernetes::metadata::ObjectKey;
 use crate::explain::findings as catalogue;
 use crate::explain::report::{Finding, Subject};
 
-/// A status, or an entry in it, as far as it says which generation it is about.
+/// The parts of a status, or of an entry in it, that hold `observedGeneration`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Observed {
@@ -19,7 +19,7 @@ pub struct Observed {
 }
 
 impl Observed {
-    /// The latest generation that `controller` has said something of.
+    /// The latest generation that `controller` has observed.
     #[must_use]
     pub fn by(&self, controller: &str) -> Option<i64> {
         let Self { controller_name, observed_generation, conditions, parents, ancestors } = self;
@@ -28,7 +28,7 @@ impl Observed {
     }
 }
 
-/// The finding on an object whose status is stale.
+/// The finding for an object whose status is stale.
 pub(in crate::explain) fn finding(facts: &Facts<'_>, subject: &Subject) -> Option<Finding> {
     let stale = facts.live.map(|live| &live.stale).filter(|stale| !stale.is_empty())?;
     let cause = match stale.get(&(subject.kind.clone(), ObjectKey::new(&subject.namespace, &subject.name)))? {

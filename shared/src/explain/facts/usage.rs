@@ -1,5 +1,5 @@
-//! Of objects that serve nothing by themselves: who refers to each, and which clusters lead there. It is found out for all of a kind
-//! at once, since that takes a look at everything.
+//! Usage of objects that serve no traffic by themselves: which objects refer to each, and which clusters route to it.
+//! Computed for a whole kind at once, since it needs a full scan.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,15 +26,15 @@ pub(in crate::explain) type Users = BTreeSet<(ObjectKind, ObjectKey)>;
 pub(in crate::explain) struct Usage {
     /// The objects that refer to it.
     pub(in crate::explain) users: Users,
-    /// The clusters that lead to it, by the IR key of the fleet.
+    /// The clusters that route to it, by the fleet's IR key.
     pub(in crate::explain) clusters: BTreeMap<Arc<str>, BTreeSet<String>>,
-    /// Whether some of these lead to something else, too.
+    /// Whether any of these clusters also routes to another object.
     pub(in crate::explain) is_shared: bool,
     /// How many endpoints it has in the cluster with most of them.
     pub(in crate::explain) endpoints: usize,
 }
 
-/// The usage of each object of `kind` that is used, with what fleets are served.
+/// The usage of each used object of `kind`, given the tables served to the fleets.
 pub(super) fn of_all<'t>(
     kind: ObjectKind,
     resources: &Resources,
@@ -45,7 +45,7 @@ pub(super) fn of_all<'t>(
         let usage = |grant| Usage { users: admitted(grant, resources), ..Usage::default() };
         return resources.reference_grants().iter().map(|grant| (grant.key(), usage(grant))).collect();
     }
-    // Objects of other groups refer to nothing that matters here.
+    // Objects in other API groups have no relevant references.
     for row in ObjectKind::ALL.iter().filter(|row| row.names().group.starts_with("gateway.")) {
         for key in resources.keys(row.names().kind) {
             let Some(object) = resources.get(row.names().kind, &key) else { continue };
@@ -73,7 +73,7 @@ pub(super) fn of_all<'t>(
     all
 }
 
-/// The objects that refer to something which `grant` lets them. A policy that selects by labels may mean any object of a kind.
+/// The objects with a reference that `grant` permits. A policy with a label selector may target any object of a kind.
 fn admitted(grant: &ReferenceGrant, resources: &Resources) -> Users {
     let namespace = grant.key().namespace;
     let known = |group: &str, kind: &str| ObjectKind::named(kind).filter(|kind| kind.names().group == group);

@@ -1,7 +1,7 @@
-//! Changes in the text of a manifest. Only the bytes that have to change do: comments, order and layout stay.
+//! Edits the text of a manifest with minimal changes, preserving comments, order and layout.
 //!
-//! What comes out is read again and compared with what the patch makes of the object, so a text that can't be changed
-//! this way is refused, never spoilt.
+//! The result is parsed again and compared with the patched object, so text that can't be edited this way is rejected,
+//! never corrupted.
 
 use std::ops::Range;
 
@@ -14,11 +14,11 @@ use crate::ir::patch::{JsonPatchOp, JsonPatchOperation};
 use crate::json_operations;
 use crate::resources::decode::documents;
 
-/// The text with `patch` done to the object it names; none where the text doesn't hold it. Of several that are the same
-/// object the last counts, as when they are applied in turn.
+/// Applies `patch` to its object in `text`; `None` if the text doesn't contain the object. With duplicates the last one
+/// wins, as when they are applied in order.
 ///
 /// # Errors
-/// Why the text can't be changed.
+/// When the text can't be edited.
 pub fn patched(text: &str, patch: &Patch) -> Result<Option<String>, String> {
     let found = documents(text).into_iter().rev().find_map(|document| {
         let value = read(document.text)?;
@@ -42,10 +42,10 @@ pub fn patched(text: &str, patch: &Patch) -> Result<Option<String>, String> {
     Ok(Some([before.unwrap_or_default(), &changed, after.unwrap_or_default()].concat()))
 }
 
-/// The text with one more object at its end.
+/// Appends an object to the text.
 ///
 /// # Errors
-/// Why it can't take one.
+/// When the object can't be appended.
 pub fn with_object(text: &str, manifest: &Value) -> Result<String, String> {
     if text.trim_start().starts_with(['{', '[']) {
         return Err("a JSON file takes no second object".to_owned());
@@ -55,8 +55,8 @@ pub fn with_object(text: &str, manifest: &Value) -> Result<String, String> {
     Ok(format!("{text}{newline}---\n{object}"))
 }
 
-/// The line of `text` (from 1) that the field at `path` of `object` stands on; where there is no such field, that of what
-/// would hold it. Of several that are the same object the last counts.
+/// The 1-based line in `text` of the field at `path` of `object`, or of its closest existing parent. With duplicate
+/// objects the last one wins.
 #[must_use]
 pub fn line_of(text: &str, object: &Subject, path: &str) -> Option<usize> {
     let Subject { kind, namespace, name, generation: _, origin: _ } = object;
@@ -80,12 +80,12 @@ pub fn line_of(text: &str, object: &Subject, path: &str) -> Option<usize> {
     Some(1 + text.get(..document.start + at)?.matches('\n').count())
 }
 
-/// What a document says.
+/// Parses a JSON or YAML document.
 fn read(text: &str) -> Option<Value> {
     serde_json::from_str(text).or_else(|_| serde_yaml::from_str(text)).ok()
 }
 
-/// Where in `value` an object stands, by its kind, namespace and name: at its root, or in a list. A JSON pointer.
+/// The JSON pointer to the object with this kind, namespace and name in `value`: its root, or a list item.
 fn find(value: &Value, object: (&str, &str, &str)) -> Option<String> {
     let (kind, namespace, name) = object;
     let text = |pointer: &str| value.pointer(pointer).and_then(Value::as_str);
@@ -100,7 +100,7 @@ fn find(value: &Value, object: (&str, &str, &str)) -> Option<String> {
     items.iter().enumerate().rev().find_map(within)
 }
 
-/// The text with one operation done at `steps`.
+/// Applies one operation at the path `steps` to the text.
 fn one(text: &str, steps: &[String], operation: &JsonPatchOperation) -> Option<String> {
     let root = Node::of(text)?;
     let source = Source { text, is_json: text.trim_start().starts_with(['{', '[']) };
@@ -111,7 +111,7 @@ fn one(text: &str, steps: &[String], operation: &JsonPatchOperation) -> Option<S
     }
 }
 
-/// A value of a document, and where it stands.
+/// A value in a document, with its byte range.
 struct Node {
     place: Range<usize>,
     is_flow: bool,
@@ -128,7 +128,7 @@ struct Field {
     name: String,
     /// Where its name begins.
     start: usize,
-    /// Behind the colon.
+    /// The offset just after the colon.
     colon: usize,
     value: Node,
 }
@@ -152,7 +152,7 @@ impl Node {
     fn read(text: &str, event: &Event<'_>, place: Range<usize>, events: &mut Events<'_>) -> Option<Self> {
         let is_flow = text.get(place.start..)?.starts_with(['{', '[']);
         let start = place.start;
-        // The parser's place of what closes one can reach over the line's end.
+        // The parser's span for a closing bracket can extend past the end of the line.
         let closed = |place: Range<usize>| Some(start + text.get(start..place.end)?.rfind(['}', ']'])? + 1);
         let node = |end: usize, content| Some(Self { place: start..end, is_flow, content });
         match event {
@@ -187,7 +187,7 @@ impl Node {
                     let (event, value) = events.next()?;
                     let mut value = Self::read(text, &event, value, events)?;
                     if value.place.is_empty() {
-                        // Nothing is written there: the parser's place is that of what comes next.
+                        // The value is empty, so the parser's span points at the next token.
                         value.place = colon..colon;
                     }
                     fields.push(Field { name, start: place.start, colon, value });
@@ -198,14 +198,14 @@ impl Node {
     }
 }
 
-/// The text that is changed.
+/// The text being edited.
 struct Source<'t> {
     text: &'t str,
     is_json: bool,
 }
 
 impl Source<'_> {
-    /// The text with something else at `place`.
+    /// The text with the range `place` replaced by `new`.
     fn with(&self, place: Range<usize>, new: &str) -> Option<String> {
         Some([self.text.get(..place.start)?, new, self.text.get(place.end..)?].concat())
     }
@@ -226,7 +226,7 @@ impl Source<'_> {
         at + rest.split('\n').next().unwrap_or_default().trim_end_matches('\r').len()
     }
 
-    /// A line break and as many columns as stand before `at` on its line.
+    /// A line break, followed by indentation to the column of `at`.
     fn new_line(&self, at: usize) -> String {
         let before = self.text.get(..at).unwrap_or_default();
         let column = before.rsplit('\n').next().unwrap_or_default().chars().count();
@@ -234,7 +234,7 @@ impl Source<'_> {
         format!("{newline}{}", " ".repeat(column))
     }
 
-    /// Gives what is at `steps` below `root` a value; what leads there is made.
+    /// Sets the value at `steps` below `root`, creating missing parents.
     fn set(&self, root: &Node, steps: &[String], value: &Value) -> Option<String> {
         let mut node = root;
         let mut around: Option<&Field> = None;
@@ -258,7 +258,7 @@ impl Source<'_> {
         self.replace(node, around, value)
     }
 
-    /// Puts `value` in the place of `node`, which is the value of the field `around`, or an item.
+    /// Replaces `node`, which is the value of the field `around` or a list item, with `value`.
     fn replace(&self, node: &Node, around: Option<&Field>, value: &Value) -> Option<String> {
         let new = self.value(value);
         match around {
@@ -295,13 +295,13 @@ impl Source<'_> {
         }
     }
 
-    /// Where the dash before an item stands.
+    /// The offset of the dash before a list item.
     fn dash(&self, item: &Node) -> Option<usize> {
         let before = self.text.get(..item.place.start)?.trim_end();
         before.ends_with('-').then(|| before.len() - 1)
     }
 
-    /// Takes what is at `steps` below `root` away.
+    /// Removes the value at `steps` below `root`.
     fn remove(&self, root: &Node, steps: &[String]) -> Option<String> {
         let (last, way) = steps.split_last()?;
         let mut node = root;
@@ -340,7 +340,7 @@ impl Source<'_> {
     }
 }
 
-/// `value` inside the objects and lists that `steps` go through.
+/// Wraps `value` in the objects and lists along the path `steps`.
 fn leading_to(steps: &[String], value: &Value) -> Value {
     steps.iter().rev().fold(value.clone(), |value, step| {
         if step == "-" || step.parse::<usize>().is_ok() {

@@ -1,4 +1,5 @@
-//! What mends a fault, as data that can be run: a patch, an object to create, a command. The words are made from it.
+//! Fixes for faults, as executable data: a patch, an object to create or a command. Descriptions are generated from the
+//! data.
 
 pub mod edit;
 
@@ -9,18 +10,18 @@ use super::subject::Subject;
 use crate::api::kinds::ObjectKind;
 use crate::ir::patch::{JsonPatchOp, JsonPatchOperation};
 
-/// One way to mend a fault.
+/// One way to fix a fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Fix {
-    /// What to do, in words.
+    /// A description of the fix.
     pub text: String,
-    /// The same, to be run; absent where only a person can know what is right.
+    /// The fix in executable form; absent when it needs human judgement.
     #[serde(flatten, default, skip_serializing_if = "Option::is_none")]
     pub action: Option<Action>,
 }
 
-/// What can be run.
+/// An executable fix.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -33,7 +34,7 @@ pub enum Action {
     Command(String),
 }
 
-/// A change of one object.
+/// A patch for one object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -52,14 +53,14 @@ pub struct Patch {
     pub operations: Vec<JsonPatchOperation>,
 }
 
-/// Advice that nothing can run.
+/// Advice with no executable action.
 impl From<String> for Fix {
     fn from(text: String) -> Self {
         Self { text, action: None }
     }
 }
 
-/// Advice that nothing can run.
+/// Advice with no executable action.
 impl From<&str> for Fix {
     fn from(text: &str) -> Self {
         text.to_owned().into()
@@ -81,13 +82,13 @@ impl Fix {
         Self { text: patch.words(), action: Some(Action::Patch(patch)) }
     }
 
-    /// Give the field at `path` of `object` a value, whether it has one or not.
+    /// Set the field at `path` of `object`, whether or not it is already set.
     #[must_use]
     pub fn set(object: &Subject, path: &str, value: impl Into<Value>) -> Self {
         Self::patch(object, vec![set(path, value)])
     }
 
-    /// Take the field at `path` out of `object`.
+    /// Remove the field at `path` from `object`.
     #[must_use]
     pub fn remove(object: &Subject, path: &str) -> Self {
         Self::patch(object, vec![remove(path)])
@@ -106,21 +107,21 @@ impl Fix {
         Self { text: words, action: Some(Action::Create(manifest)) }
     }
 
-    /// Run `command`, which has to be complete: nothing in it may be left to fill in.
+    /// Run `command`, which must be complete, with no placeholders.
     #[must_use]
     pub fn command(command: impl Into<String>) -> Self {
         let command = command.into();
         Self { text: command.clone(), action: Some(Action::Command(command)) }
     }
 
-    /// The same fix, under a condition or for a purpose: `if Gateway infra/edge is meant`.
+    /// Appends a condition or purpose to the description: `if Gateway infra/edge is meant`.
     #[must_use]
     pub fn with(mut self, words: &str) -> Self {
         self.text = format!("{}, {words}", self.text);
         self
     }
 
-    /// The same fix, as a guess at what was meant.
+    /// Prefixes the description with a "did you mean" suggestion.
     #[must_use]
     pub fn meaning(mut self, name: &str) -> Self {
         let mut words = self.text.chars();
@@ -129,7 +130,7 @@ impl Fix {
         self
     }
 
-    /// What a shell runs to do it in a cluster, if it can be run at all.
+    /// The shell script that applies the fix to a cluster, if the fix is executable.
     #[must_use]
     pub fn script(&self) -> Option<String> {
         Some(match self.action.as_ref()? {
@@ -152,7 +153,7 @@ impl Patch {
         format!("{} in {kind} {place}", changes.join(" and "))
     }
 
-    /// The command that does it in a cluster.
+    /// The `kubectl` command that applies the patch.
     fn command(&self) -> String {
         let Self { api_version, kind, namespace, name, operations } = self;
         let group = api_version.split_once('/').map(|(group, _)| format!(".{group}")).unwrap_or_default();
@@ -162,21 +163,21 @@ impl Patch {
     }
 }
 
-/// The operation that gives the field at `path` a value, whether it has one or not.
+/// The operation that sets the field at `path`, whether or not it is already set.
 #[must_use]
 pub fn set(path: &str, value: impl Into<Value>) -> JsonPatchOperation {
-    // `add` would push the item of a list aside.
+    // `add` would insert before the list item instead of replacing it.
     let op = if path.ends_with(']') { JsonPatchOp::Replace } else { JsonPatchOp::Add };
     operation(op, pointer(path), Some(value.into()))
 }
 
-/// The operation that puts a value at the end of the list at `path`.
+/// The operation that appends a value to the list at `path`.
 #[must_use]
 pub fn append(path: &str, value: impl Into<Value>) -> JsonPatchOperation {
     operation(JsonPatchOp::Add, format!("{}/-", pointer(path)), Some(value.into()))
 }
 
-/// The operation that takes the field at `path` away.
+/// The operation that removes the field at `path`.
 #[must_use]
 pub fn remove(path: &str) -> JsonPatchOperation {
     operation(JsonPatchOp::Remove, pointer(path), None)
@@ -202,12 +203,12 @@ pub(super) fn pointer(path: &str) -> String {
     steps(path).map(|step| format!("/{}", escaped(step))).collect()
 }
 
-/// A name as a JSON pointer has it.
+/// Escapes a name for use in a JSON pointer.
 fn escaped(name: &str) -> String {
     name.replace('~', "~0").replace('/', "~1")
 }
 
-/// A JSON pointer as people read it.
+/// Converts a JSON pointer to a readable field path.
 fn field(pointer: &str) -> String {
     let mut path = String::new();
     for step in pointer.split('/').skip(1) {
@@ -221,7 +222,7 @@ fn field(pointer: &str) -> String {
     path
 }
 
-/// One operation in words.
+/// Describes one operation.
 fn change(operation: &JsonPatchOperation) -> String {
     let place = field(operation.path.as_deref().unwrap_or_default());
     match (&operation.value, place.strip_suffix("[-]")) {
@@ -231,7 +232,7 @@ fn change(operation: &JsonPatchOperation) -> String {
     }
 }
 
-/// A value as YAML writes it on one line.
+/// Formats a value as single-line (flow style) YAML.
 pub(super) fn flow(value: &Value) -> String {
     match value {
         Value::String(text) if is_plain(text) => text.clone(),
@@ -243,12 +244,12 @@ pub(super) fn flow(value: &Value) -> String {
                 fields.iter().map(|(name, value)| format!("{}: {}", key(name), flow(value))).collect();
             format!("{{{}}}", fields.join(", "))
         }
-        // What is left is written as in JSON, which is YAML too.
+        // Everything else is written as JSON, which is valid YAML.
         other => other.to_string(),
     }
 }
 
-/// Whether YAML reads the text as itself without quotes.
+/// Whether the text can be written as an unquoted YAML string.
 fn is_plain(text: &str) -> bool {
     const OTHERWISE: [&str; 9] = ["true", "false", "null", "yes", "no", "on", "off", "y", "n"];
     text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '/')

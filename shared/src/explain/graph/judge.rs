@@ -1,4 +1,4 @@
-//! In which state a part is, and what it is called: read off the layers that `explain` gives it.
+//! Derives each part's state from its `explain` layers, and gives it a display name.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -22,13 +22,13 @@ use crate::gatewayapi::engine::assembly::RouteId;
 use crate::gatewayapi::fleets::fleet::{GatewayContext, ListenerContext};
 use crate::gatewayapi::parent::{Parent, ParentKind};
 
-/// Knows the state of each part.
+/// Computes the state of each part.
 pub(super) struct Judge<'f> {
     facts: &'f Facts<'f>,
     readable: &'f Readable,
-    /// What was explained once: rules are judged by the report on their Route.
+    /// Cached reports: a rule's state is derived from its Route's report.
     reports: RefCell<BTreeMap<(Kind, ObjectKey), Rc<Report>>>,
-    /// The worst that was said of a backend by a rule that sends there.
+    /// The worst state of each backend across the rules that route to it.
     backends: RefCell<BTreeMap<Part, Row>>,
 }
 
@@ -37,7 +37,7 @@ impl<'f> Judge<'f> {
         Self { facts, readable, reports: RefCell::new(BTreeMap::new()), backends: RefCell::new(BTreeMap::new()) }
     }
 
-    /// The state of a part, as `status` would have it.
+    /// The state of a part, as `status` would report it.
     pub(super) fn row(&self, part: &Part) -> Row {
         match part {
             Part::Object(kind, key) if self.readable.has(*kind, key) => {
@@ -59,7 +59,7 @@ impl<'f> Judge<'f> {
         }
     }
 
-    /// What a part is called, and what else tells it from others.
+    /// A part's display name, and a detail that distinguishes it from others.
     pub(super) fn called(&self, part: &Part) -> (String, String) {
         match part {
             Part::Object(kind, key) => {
@@ -84,7 +84,7 @@ impl<'f> Judge<'f> {
         }
     }
 
-    /// The rules of a Route that is attached somewhere, each with what it sends to.
+    /// The rules of an attached Route, each with its backends.
     pub(super) fn rules(&self, route: &Part) -> Vec<(Part, Vec<Part>)> {
         let Part::Object(Kind::Route(kind), key) = route else { return Vec::new() };
         let id = RouteId { kind: *kind, key: key.clone() };
@@ -156,13 +156,13 @@ impl<'f> Judge<'f> {
     }
 }
 
-/// An object that is only known by what names it.
+/// The row for an object that the caller may not read and that is only known from references to it.
 fn unread(subject: &Subject) -> Row {
     let layer = Layer::unknown(LayerName::Attachment, &format!("you may not read {subject}"));
     row(subject.clone(), String::new(), &[layer])
 }
 
-/// Several that aren't shown one by one: the worst of them counts.
+/// The row for a group of collapsed parts, with the worst of their states.
 fn counted(states: &[State]) -> Row {
     let words = [
         (State::Broken, "broken"),
@@ -187,7 +187,7 @@ fn in_words(listener: &Listener) -> String {
     format!("{} {}{hostname}", listener.protocol, listener.port)
 }
 
-/// What a rule matches, as far as a line has room for it: `PathPrefix /cart, GET or 2 others`.
+/// A one-line summary of a rule's matches: `PathPrefix /cart, GET or 2 others`.
 fn matches_in_words(rule: &Value) -> String {
     let matches = rule.get("matches").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
     let Some((first, others)) = matches.split_first() else { return "everything".to_owned() };

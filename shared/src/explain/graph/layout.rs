@@ -1,19 +1,19 @@
-//! Where each node of a picture stands: a column for each tier, what hangs on a node beside it, the worst on top.
+//! Lays out the graph: one column per tier, children beside their parent, the worst state on top.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::node::{Graph, Node, Tier};
 
-/// The width of a box, and the room to the next column.
+/// The width of a box, and the gap to the next column.
 pub(super) const WIDTH: usize = 190;
 const ASIDE: usize = 30;
 
-/// The height of a box, of a policy below it, and the room to the next one.
+/// The height of a box, the height of a policy below it, and the gap to the next box.
 pub(super) const HEIGHT: usize = 40;
 pub(super) const POLICY: usize = 20;
 const BELOW: usize = 10;
 
-/// The room for the names of the columns.
+/// The height of the column headings.
 pub(super) const HEAD: usize = 24;
 
 /// One node with the policies on it, and its upper left corner.
@@ -24,18 +24,18 @@ pub(super) struct Placed<'g> {
     pub(super) y: usize,
 }
 
-/// Everything in its place.
+/// The positions of all nodes.
 #[derive(Default)]
 pub(super) struct Layout<'g> {
     /// By id.
     pub(super) placed: BTreeMap<&'g str, Placed<'g>>,
-    /// The columns that are there, and where each begins.
+    /// The x offset of each column that is drawn.
     pub(super) columns: BTreeMap<Tier, usize>,
     pub(super) width: usize,
     pub(super) height: usize,
 }
 
-/// What stands below each node, and how far each column is filled.
+/// The children of each node, and how far down each column is filled.
 struct Filling<'g> {
     below: BTreeMap<&'g str, Vec<&'g Node>>,
     filled: BTreeMap<Tier, usize>,
@@ -50,7 +50,7 @@ impl<'g> Layout<'g> {
             below.entry(&edge.from).or_default().extend(nodes.get(edge.to.as_str()));
             hanging.insert(edge.to.as_str());
         }
-        // As the nodes are ordered, which has the worst first.
+        // Keep the order of the nodes, which is worst first.
         let order: BTreeMap<&str, usize> =
             graph.nodes.iter().enumerate().map(|(place, node)| (node.id.as_str(), place)).collect();
         below.values_mut().for_each(|nodes| nodes.sort_by_key(|node| order.get(node.id.as_str())));
@@ -59,7 +59,7 @@ impl<'g> Layout<'g> {
         let mut layout = Self::default();
         let is_drawn = |tier: Tier| {
             let mut of_tier = graph.nodes.iter().filter(|node| node.tier == tier);
-            // A policy is drawn below what it is on; only one that is on nothing needs a place of its own.
+            // A policy is drawn below its target; only an unattached one needs its own column.
             of_tier.any(|node| tier != Tier::Policy || !hangs(node))
         };
         for (column, tier) in Tier::ALL.into_iter().filter(|tier| is_drawn(*tier)).enumerate() {
@@ -73,7 +73,7 @@ impl<'g> Layout<'g> {
         layout
     }
 
-    /// Puts a node and all that hangs on it into place, no higher than `from`; tells where it came to stand.
+    /// Places a node and its descendants, no higher than `from`; returns the node's y position.
     fn place(&mut self, node: &'g Node, from: usize, filling: &mut Filling<'g>) -> usize {
         if let Some(placed) = self.placed.get(node.id.as_str()) {
             return placed.y;

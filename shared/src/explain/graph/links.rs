@@ -1,4 +1,4 @@
-//! Parts and which stands below which, to be walked both ways.
+//! Parent-child links between parts, traversable in both directions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,22 +7,22 @@ use rustc_hash::FxHashSet;
 use super::node::Tier;
 use super::part::Part;
 
-/// Parts, some of which stand below others.
+/// Parts and the parent-child links between them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Links {
-    /// Every part, with the few that it stands on, in order.
+    /// Every part, with its (few) parents, sorted.
     above: BTreeMap<Part, Vec<Part>>,
-    /// The parts that others stand on, with these.
+    /// The children of each part that has any.
     below: BTreeMap<Part, BTreeSet<Part>>,
 }
 
 impl Links {
-    /// Adds a part, whatever it stands on.
+    /// Adds a part without linking it.
     pub(super) fn put(&mut self, part: &Part) {
         self.above.entry(part.clone()).or_default();
     }
 
-    /// Adds two parts, one below the other.
+    /// Adds two parts and links `lower` as a child of `upper`.
     pub(super) fn add(&mut self, upper: &Part, lower: &Part) {
         if !self.below.contains_key(upper) {
             self.put(upper);
@@ -33,7 +33,7 @@ impl Links {
         }
     }
 
-    /// Whether a part is among them.
+    /// Whether the part is in the graph.
     pub(super) fn has(&self, part: &Part) -> bool {
         self.above.contains_key(part)
     }
@@ -43,22 +43,22 @@ impl Links {
         self.above.keys()
     }
 
-    /// Every two parts of which the second stands below the first.
+    /// Every (parent, child) pair.
     pub(super) fn pairs(&self) -> impl Iterator<Item = (&Part, &Part)> {
         self.below.iter().flat_map(|(upper, lower)| lower.iter().map(move |lower| (upper, lower)))
     }
 
-    /// What `part` stands directly below.
+    /// The parents of `part`.
     pub(super) fn above<'l>(&'l self, part: &Part) -> impl Iterator<Item = &'l Part> + use<'l> {
         self.above.get(part).into_iter().flatten()
     }
 
-    /// What stands directly below `part`.
+    /// The children of `part`.
     fn below<'l>(&'l self, part: &Part) -> impl Iterator<Item = &'l Part> + use<'l> {
         self.below.get(part).into_iter().flatten()
     }
 
-    /// These parts with all they stand on and all that stands on them, and the policies on any of it.
+    /// The subgraph of these parts, their ancestors and descendants, and the policies on any of them.
     pub(super) fn around(&self, start: &[Part]) -> Self {
         let mut kept = reach(start, |part| self.above(part));
         kept.extend(reach(start, |part| self.below(part)));
@@ -67,7 +67,7 @@ impl Links {
         self.only(&|part| kept.contains(part))
     }
 
-    /// Nothing but the parts that are kept.
+    /// The subgraph of the parts for which `is_kept` is true.
     fn only(&self, is_kept: &dyn Fn(&Part) -> bool) -> Self {
         let kept = |part: &&Part| is_kept(part);
         let above = self.above.iter().filter(|(part, _)| is_kept(part));
@@ -78,7 +78,7 @@ impl Links {
         }
     }
 
-    /// Without these parts, and without what stood on nothing but them.
+    /// The graph without these parts and without the descendants that this orphans.
     pub(super) fn without<'l>(&'l self, mut going: Vec<&'l Part>) -> Self {
         let mut gone = FxHashSet::default();
         while let Some(part) = going.pop() {
@@ -90,7 +90,7 @@ impl Links {
     }
 }
 
-/// What is reached from `start` step by step, `start` included.
+/// The parts reachable from `start`, including `start`.
 fn reach<'p, N: Iterator<Item = &'p Part>>(start: &'p [Part], next: impl Fn(&Part) -> N) -> FxHashSet<&'p Part> {
     let (mut reached, mut ahead) = (FxHashSet::default(), Vec::from_iter(start));
     while let Some(part) = ahead.pop() {

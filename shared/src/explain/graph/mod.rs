@@ -1,5 +1,5 @@
-//! What hangs on what: class, Gateway, ListenerSet, listener, Route, rule and backend, with the policies on them, each in the
-//! state that `status` and `explain` give it.
+//! The graph of GatewayClasses, Gateways, ListenerSets, listeners, Routes, rules, backends and their policies, each
+//! with the state that `status` and `explain` report for it.
 
 mod judge;
 mod layout;
@@ -21,7 +21,8 @@ use super::facts::Facts;
 use super::report::API_VERSION;
 use super::status::Row;
 
-/// What was selected. Of each tier at most `limit` nodes are shown one by one, the worst of them; others are counted.
+/// The graph of `selection`. Each tier shows at most `limit` nodes, the worst ones; the rest are collapsed into a
+/// count.
 #[must_use]
 pub fn graph(facts: &Facts<'_>, selection: &Selection, limit: usize) -> Graph {
     let judge = Judge::new(facts, selection.readable());
@@ -30,7 +31,7 @@ pub fn graph(facts: &Facts<'_>, selection: &Selection, limit: usize) -> Graph {
     drawn(&whole, &judge)
 }
 
-/// The same with the rules of the Routes that are shown, what these send to, and the policies on that.
+/// Adds the rules of the Routes in `links`, their backends, and the policies on those backends.
 fn with_rules(judge: &Judge<'_>, selection: &Selection, mut links: Links) -> Links {
     let routes: Vec<Part> = links.parts().filter(|part| part.tier() == Tier::Route).cloned().collect();
     for route in routes {

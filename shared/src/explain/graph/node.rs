@@ -1,4 +1,4 @@
-//! A graph as data: nodes, each in its state, and which stands below which.
+//! A graph as data: nodes with their states, and parent-child edges.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::explain::report::{LayerName, Subject};
 use crate::explain::status::State;
 
-/// Objects and parts of them, and which stands on which.
+/// A graph of objects and their parts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -18,53 +18,53 @@ pub struct Graph {
     pub kind: String,
     /// By tier, and in each the worst first.
     pub nodes: Vec<Node>,
-    /// Which node stands below which.
+    /// The parent-child links between nodes.
     pub edges: Vec<Edge>,
-    /// What was asked for and is left out, since who asks may not read it: one sentence each.
+    /// What was requested but omitted because the caller may not read it, one sentence each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hidden: Vec<String>,
 }
 
-/// One object, a part of one, or several that aren't shown one by one.
+/// An object, a part of one, or a group of collapsed nodes.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Node {
-    /// What edges call it: `HTTPRoute/shop/checkout/rule/0`.
+    /// The ID that edges refer to: `HTTPRoute/shop/checkout/rule/0`.
     pub id: String,
-    /// What it is.
+    /// The type of the node.
     pub tier: Tier,
-    /// The object it is or is a part of; none where it stands for several.
+    /// The object that it is or belongs to; absent for a group of collapsed nodes.
     pub object: Option<Subject>,
-    /// What people call it beside others of its tier.
+    /// Its display name within its tier.
     pub name: String,
-    /// What else tells it from them: a kind, a port, what a rule matches.
+    /// A distinguishing detail: a kind, a port, or what a rule matches.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub detail: String,
-    /// For how many it stands, where these aren't shown one by one.
+    /// For a group of collapsed nodes, how many it represents.
     pub stands_for: Option<usize>,
-    /// Whether it serves.
+    /// Whether it serves traffic.
     pub state: State,
     /// The layer that is broken, unknown or has a warning.
     pub layer: Option<LayerName>,
     /// Why, in one line.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
-    /// The code of the finding behind it.
+    /// The code of the finding that explains the state.
     pub code: Option<String>,
 }
 
-/// One thing that stands below another.
+/// A link from a parent node to a child.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Edge {
-    /// The upper one.
+    /// The ID of the parent.
     pub from: String,
-    /// The lower one.
+    /// The ID of the child.
     pub to: String,
 }
 
-/// What a node is, from where traffic is let in to where it goes.
+/// The type of a node, in the order that traffic flows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -75,15 +75,15 @@ pub enum Tier {
     Gateway,
     /// A ListenerSet.
     ListenerSet,
-    /// A listener of one of these.
+    /// A listener of a Gateway or ListenerSet.
     Listener,
     /// A Route of any kind.
     Route,
     /// A rule of a Route.
     Rule,
-    /// What a rule sends to.
+    /// A backend of a rule.
     Backend,
-    /// A policy, which stands below what it is attached to.
+    /// A policy, which is a child of its target.
     Policy,
 }
 
@@ -100,7 +100,7 @@ impl Tier {
         Self::Policy,
     ];
 
-    /// What people call one of it.
+    /// The tier's display name, in the singular.
     #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
@@ -117,7 +117,7 @@ impl Tier {
 }
 
 impl Graph {
-    /// Its nodes by what edges call them.
+    /// Its nodes by ID.
     #[must_use]
     pub fn by_id(&self) -> BTreeMap<&str, &Node> {
         self.nodes.iter().map(|node| (node.id.as_str(), node)).collect()

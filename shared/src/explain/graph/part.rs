@@ -1,4 +1,4 @@
-//! What a node of the graph is made of: an object, or what stands in one.
+//! What a graph node represents: an object, or a part of one.
 
 use std::fmt;
 
@@ -9,34 +9,34 @@ use crate::explain::status::State;
 use crate::gatewayapi::engine::assembly::RouteId;
 use crate::gatewayapi::parent::Parent;
 
-/// One thing that others stand on, or that stands on others.
+/// What a graph node represents.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) enum Part {
     /// A class, Gateway, ListenerSet, Route or policy.
     Object(Kind, ObjectKey),
-    /// A listener, by its name in what it stands in.
+    /// A listener, by its parent and name.
     Listener(Parent, String),
-    /// A rule, by its place.
+    /// A rule, by its index.
     Rule(RouteId, usize),
-    /// What a rule sends to.
+    /// A backend of a rule.
     Backend(Backend),
-    /// Those of a tier below a part that aren't shown one by one.
+    /// The collapsed children of a part in one tier.
     More {
-        /// What they are.
+        /// Their tier.
         tier: Tier,
-        /// What they stand below, if anything.
+        /// Their parent, if any.
         below: Option<Box<Self>>,
         /// The state of each, the worst first.
         states: Vec<State>,
     },
 }
 
-/// What a reference of a rule names.
+/// The target of a rule's backend reference.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct Backend {
     /// The kind: mostly Service.
     pub(super) kind: String,
-    /// Which one.
+    /// Its namespace and name.
     pub(super) key: ObjectKey,
     /// The port, where the reference names one.
     pub(super) port: Option<i64>,
@@ -58,7 +58,7 @@ impl Part {
         Self::Object(kind, parent.key.clone())
     }
 
-    /// What it is.
+    /// Its tier.
     pub(super) const fn tier(&self) -> Tier {
         match self {
             Self::Object(Kind::GatewayClass, _) => Tier::Class,
@@ -73,7 +73,7 @@ impl Part {
         }
     }
 
-    /// For how many it stands, if for more than itself.
+    /// How many parts it represents, if it is a collapsed group.
     pub(super) const fn stands_for(&self) -> Option<usize> {
         match self {
             Self::More { states, .. } => Some(states.len()),

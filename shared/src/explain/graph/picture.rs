@@ -1,4 +1,4 @@
-//! The graph as a picture: an SVG whose nodes say their state by a symbol, a word and a colour, and may be links.
+//! Renders the graph as SVG. Nodes show their state by a symbol, a word and a colour, and may be links.
 
 use std::cmp::Reverse;
 use std::fmt::{self, Write as _};
@@ -7,26 +7,26 @@ use super::layout::{HEAD, HEIGHT, Layout, POLICY, Placed, WIDTH};
 use super::node::{Edge, Graph, Node};
 use crate::explain::status::State;
 
-/// How the parts of a picture look; a page that holds one needs it among its styles.
+/// The picture's CSS; a page that embeds a picture must include it.
 pub const STYLE: &str = include_str!("picture.css");
 
-/// So many characters fit on the two lines of a box, as most fonts have them.
+/// How many characters fit on each of the two lines of a box, in most fonts.
 const FITS: (usize, usize) = (22, 29);
 
-/// What a picture is made for.
+/// Provides the links of a picture's nodes.
 pub trait Leads {
-    /// Where a node leads, if anywhere.
+    /// The node's link target, if any.
     fn to(&self, node: &Node) -> Option<String>;
 }
 
-/// A picture that leads nowhere.
+/// A picture without links.
 impl Leads for () {
     fn to(&self, _: &Node) -> Option<String> {
         None
     }
 }
 
-/// A picture that stands for itself, in a file.
+/// A standalone SVG file.
 #[must_use]
 pub fn file(graph: &Graph) -> String {
     let style = format!("<style>{STYLE}</style>");
@@ -35,7 +35,7 @@ pub fn file(graph: &Graph) -> String {
     text
 }
 
-/// A picture as part of a page.
+/// An SVG for embedding in a page.
 #[must_use]
 pub fn inline(graph: &Graph, leads: &impl Leads) -> String {
     svg(graph, "group", "", leads)
@@ -56,7 +56,7 @@ fn draw(
     (role, style): (&str, &str),
     leads: &impl Leads,
 ) -> fmt::Result {
-    // A stroke is as wide outside of a box as inside.
+    // Strokes extend outside the box as far as inside it.
     let (width, height) = (layout.width + 2, layout.height + 2);
     writeln!(
         out,
@@ -68,19 +68,19 @@ fn draw(
     }
     let ends = |edge: &Edge| Some((layout.placed.get(edge.from.as_str())?, layout.placed.get(edge.to.as_str())?));
     let mut lines: Vec<(&Placed<'_>, &Placed<'_>)> = graph.edges.iter().filter_map(ends).collect();
-    // What is broken is drawn over the rest.
+    // Edges to broken nodes are drawn on top.
     lines.sort_by_key(|(_, to)| Reverse(to.node.state));
     for (from, to) in lines {
         line(out, from, to)?;
     }
-    // In the order in which a keyboard goes through them.
+    // In keyboard tab order.
     for placed in graph.nodes.iter().filter_map(|node| layout.placed.get(node.id.as_str())) {
         node(out, placed, leads)?;
     }
     writeln!(out, "</svg>")
 }
 
-/// A line from one node to another. All from one node go down together; those from its neighbours have lanes of their own.
+/// Draws an edge. Edges from one node share a vertical lane; those from neighbouring nodes use other lanes.
 fn line(out: &mut String, from: &Placed<'_>, to: &Placed<'_>) -> fmt::Result {
     const LANES: usize = 4;
     let (x, y) = (from.x + WIDTH, from.y + HEIGHT / 2);
@@ -97,7 +97,7 @@ fn node(out: &mut String, placed: &Placed<'_>, leads: &impl Leads) -> fmt::Resul
     } else {
         ("faint why", &node.why)
     };
-    // What is inside is cut off at its edges.
+    // The nested SVG clips its content.
     writeln!(out, "<svg x=\"{x}\" y=\"{y}\" width=\"{}\" height=\"{HEIGHT}\" overflow=\"hidden\">", WIDTH + 1)?;
     open(out, node, leads)?;
     writeln!(
@@ -129,7 +129,7 @@ fn node(out: &mut String, placed: &Placed<'_>, leads: &impl Leads) -> fmt::Resul
     Ok(())
 }
 
-/// Begins a node, with what it says to whoever can't see it or points at it.
+/// Opens a node's element, with a title for screen readers and tooltips.
 fn open(out: &mut String, node: &Node, leads: &impl Leads) -> fmt::Result {
     let more = if node.stands_for.is_some() { " more" } else { "" };
     if let Some(to) = leads.to(node) {
@@ -144,7 +144,7 @@ fn close(out: &mut String, node: &Node, leads: &impl Leads) -> fmt::Result {
 }
 
 impl Node {
-    /// All that is known of it in one line: `Route shop/checkout (HTTPRoute): delivery: 1 of 3 proxies rejected it (EGX-4102)`.
+    /// A one-line description: `Route shop/checkout (HTTPRoute): delivery: 1 of 3 proxies rejected it (EGX-4102)`.
     #[must_use]
     pub fn in_words(&self) -> String {
         let Self { tier, name, detail, state, layer, why, code, .. } = self;
@@ -155,7 +155,7 @@ impl Node {
     }
 }
 
-/// The beginning of a text that doesn't fit.
+/// Truncates `text` to `fits` characters, with an ellipsis.
 fn cut(text: &str, fits: usize) -> String {
     if text.chars().count() <= fits {
         return text.to_owned();
@@ -163,7 +163,7 @@ fn cut(text: &str, fits: usize) -> String {
     text.chars().take(fits.saturating_sub(1)).chain(['…']).collect()
 }
 
-/// A text as it may stand in XML, whoever wrote it.
+/// Escapes untrusted text for XML.
 fn escaped(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for c in text.chars() {
@@ -173,7 +173,7 @@ fn escaped(text: &str) -> String {
             '>' => safe.push_str("&gt;"),
             '"' => safe.push_str("&quot;"),
             '\'' => safe.push_str("&#39;"),
-            // XML has no way to write these.
+            // XML can't represent these characters.
             '\u{fffe}' | '\u{ffff}' => safe.push('\u{fffd}'),
             c if c.is_control() => safe.push(' '),
             c => safe.push(c),

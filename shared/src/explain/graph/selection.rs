@@ -1,5 +1,5 @@
-//! Which objects a graph is about, and how they hang together. It is read off the translation alone, so that it is known whom to
-//! ask before anybody is asked.
+//! Selects the objects of a graph and links them. Only the translation is used, so that the proxies to query are known
+//! before any is queried.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,13 +16,13 @@ use crate::gatewayapi::engine::policy_index::Decider;
 use crate::gatewayapi::parent::{Parent, ParentKind};
 use crate::gatewayapi::status::places::Places;
 
-/// What who asks may read.
+/// The objects that the caller may read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Readable {
-    /// Everything: who asks has all of it before them.
+    /// All objects: the caller already has access to them.
     #[default]
     Everything,
-    /// These objects. What they name is shown by its name alone.
+    /// Only these objects. Others that they refer to are shown by name only.
     Only(BTreeSet<(Kind, ObjectKey)>),
 }
 
@@ -37,17 +37,17 @@ impl Readable {
     }
 }
 
-/// What a graph is about.
+/// The objects selected for a graph.
 #[derive(Clone, Debug, Default)]
 pub struct Selection {
     links: Links,
-    /// The policies on what rules send to, by kind and key of that.
+    /// The policies on backends, by the backend's kind and key.
     on_backends: BTreeMap<(&'static str, ObjectKey), Vec<Part>>,
     readable: Readable,
 }
 
 impl Selection {
-    /// The objects that `filter` names, with all they stand on and all that stands on them.
+    /// The objects that match `filter`, with all their ancestors and descendants.
     #[must_use]
     pub fn new(facts: &Facts<'_>, filter: &Filter, readable: Readable) -> Self {
         let mut selection = Self { readable, ..Self::default() };
@@ -60,7 +60,7 @@ impl Selection {
             selection.hang(facts, *kind, key);
         }
         if *filter != Filter::default() {
-            // What has no namespace is in every one, and would bring everything along.
+            // Cluster-scoped objects match every namespace, and would pull in the whole graph.
             let is_meant =
                 |kind: Kind| !filter.objects.is_empty() || kind.is_namespaced() && !matches!(kind, Kind::Used(_));
             let asked = concern::objects(facts, filter).into_iter().filter(|(kind, _)| is_meant(*kind));
@@ -73,7 +73,7 @@ impl Selection {
         selection
     }
 
-    /// The objects it is about, as far as who asks may read them.
+    /// The selected objects that the caller may read.
     pub fn objects(&self) -> impl Iterator<Item = (Kind, ObjectKey)> {
         self.links.parts().filter_map(|part| match part {
             Part::Object(kind, key) if self.readable.has(*kind, key) => Some((*kind, key.clone())),
@@ -81,12 +81,12 @@ impl Selection {
         })
     }
 
-    /// What a question about an object is about: of a policy that is what it is attached to, too.
+    /// The parts to start from for a queried object; for a policy, these include its targets.
     fn meant(&self, facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> Vec<Part> {
         let part = Part::Object(kind, key.clone());
         let kind = match kind {
             Kind::Written(kind) => kind,
-            // Its place is where it is used.
+            // Start from the objects that use it.
             Kind::Used(kind) => {
                 let usages = facts.usages(kind);
                 let users = usages.get(key).into_iter().flat_map(|usage| &usage.users);
@@ -108,13 +108,13 @@ impl Selection {
         &self.readable
     }
 
-    /// The policies on what a rule sends to.
+    /// The policies on a backend.
     pub(super) fn policies_on(&self, backend: &Part) -> impl Iterator<Item = &Part> {
         let on = |(kind, key): &(&str, ObjectKey)| matches!(backend, Part::Backend(Backend { kind: of, key: it, .. }) if of == kind && it == key);
         self.on_backends.iter().filter(move |(target, _)| on(target)).flat_map(|(_, policies)| policies)
     }
 
-    /// Adds an object, and what it says that it stands on.
+    /// Adds an object and links it to the parents it declares.
     fn hang(&mut self, facts: &Facts<'_>, kind: Kind, key: &ObjectKey) {
         let part = Part::Object(kind, key.clone());
         let resources = &facts.outcome.resources;
@@ -156,7 +156,7 @@ impl Selection {
         }
     }
 
-    /// A Route stands on the listeners that take it, else on the parent that doesn't.
+    /// Links a Route to the listeners that accept it, or else to the parent that rejects it.
     fn route(&mut self, part: &Part, fragment: &RouteFragment) {
         for reference in &fragment.parents {
             let Some(parent) = named(reference) else { continue };
@@ -174,7 +174,7 @@ impl Selection {
         }
     }
 
-    /// A policy stands on its targets, and what an extension server knows on the Routes that refer to it.
+    /// Links a policy to its targets, and an extension resource to the Routes that refer to it.
     fn policy(&mut self, facts: &Facts<'_>, part: &Part, policy: &Written) {
         if policy.id.kind == WrittenKind::Extension {
             let references = facts.mentions(policy).references;
@@ -206,7 +206,7 @@ impl Selection {
     }
 }
 
-/// The Routes that send to what a BackendTLSPolicy is attached to: it is shown there, below the rules.
+/// The Routes that send to a BackendTLSPolicy's targets: the policy is shown below their rules.
 fn using(facts: &Facts<'_>, policy: &WrittenId) -> Vec<Part> {
     let deciders =
         facts.outcome.translation.policies.of(policy).filter(|_| policy.kind == WrittenKind::BackendTlsPolicy);
@@ -229,7 +229,7 @@ fn named(reference: &ParentDecision) -> Option<Parent> {
     }
 }
 
-/// What a policy with this target stands on; none where that is something rules send to.
+/// The parent part for a policy with this target; `None` if the target is a backend.
 fn attached_to(kind: TargetKind, key: &ObjectKey, section: Option<&str>) -> Option<Part> {
     let parent = |kind| {
         let parent = Parent { kind, key: key.clone() };

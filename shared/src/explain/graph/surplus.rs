@@ -1,4 +1,4 @@
-//! What is counted instead of shown: a picture of everything shows nothing.
+//! Collapses surplus nodes into a count, to keep large graphs readable.
 
 use std::collections::BTreeMap;
 
@@ -8,8 +8,8 @@ use super::node::Tier;
 use super::part::Part;
 use crate::explain::status::State;
 
-/// The same with at most `limit` parts of each tier one by one, the worst of them. Others are counted below what they stand on,
-/// and nothing is shown below them.
+/// Keeps the worst `limit` parts of each tier. The rest are collapsed into a count below their parent, and their
+/// descendants are dropped.
 pub(super) fn counted(links: Links, limit: usize, judge: &Judge<'_>) -> Links {
     Tier::ALL.into_iter().fold(links, |links, tier| of_tier(links, tier, limit, judge))
 }
@@ -24,7 +24,7 @@ fn of_tier(links: Links, tier: Tier, limit: usize, judge: &Judge<'_>) -> Links {
     let surplus = parts.split_off(limit);
     let mut more: BTreeMap<Option<&Part>, Vec<State>> = BTreeMap::new();
     for (state, part) in &surplus {
-        // One that hangs on several is counted once.
+        // A part with several parents is counted once.
         more.entry(links.above(part).next()).or_default().push(*state);
     }
     let mut left = links.without(surplus.iter().map(|(_, part)| *part).collect());

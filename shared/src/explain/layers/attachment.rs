@@ -1,4 +1,4 @@
-//! Layer 1 of a Route: which parents and listeners take it, and why the others don't.
+//! Layer 1 of a Route: which parents and listeners accept it, and why the others don't.
 
 use super::listener_refusal::{Refusal, free_port, no_listener, refused_elsewhere};
 use super::parent_fault::{failed_gateway, foreign_class, gateways_to_name, no_such_gateway, unattached_set};
@@ -13,7 +13,7 @@ use crate::gatewayapi::decision::{ListenerDecision, ListenerOutcome, ParentDecis
 use crate::gatewayapi::fleets::fleet::ListenerContext;
 use crate::similar::similar;
 
-/// The answer for `parents` of `route`.
+/// The attachment layer for `parents` of `route`.
 pub(in crate::explain) fn layer(facts: &Facts<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Layer {
     let subject = facts.subject(route.kind.kind(), &route.key);
     if route.parents.is_empty() {
@@ -49,7 +49,7 @@ pub(in crate::explain) fn layer(facts: &Facts<'_>, route: &RouteFragment, parent
         Some(summary) => {
             format!("{} of {}: {summary}", parents.len() - attached.len(), count(parents.len(), "parentRef"))
         }
-        // What is left are references that no grant permits.
+        // The only errors left are references that no ReferenceGrant permits.
         None => {
             let refers = worst.evidence.iter().find(|fact| fact.label == "refers to");
             let what = refers.map_or("what it refers to", |fact| fact.text.split(',').next().unwrap_or_default());
@@ -77,7 +77,7 @@ fn where_attached(parent: &ParentDecision) -> String {
     format!("{}, {}", named.key, places.join(", "))
 }
 
-/// Why `parent` doesn't take the Route; none if it does, on at least one listener that has no conflict.
+/// Why `parent` doesn't accept the Route; `None` if at least one listener without a conflict does.
 fn refusal(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision, subject: &Subject) -> Option<Refusal> {
     let path = format!("spec.parentRefs[{}]", parent.index);
     let one = |summary: String, finding: Finding| Some(Refusal { summary, findings: vec![finding] });
@@ -166,7 +166,7 @@ pub(in crate::explain) fn conflict(
     let shares = |other: &ListenerContext| {
         other.listener.port == port && other.faults.iter().any(|fault| is_conflict(fault.reason))
     };
-    // Whoever came last is to go elsewhere: the others were there before.
+    // Suggest moving the last listener, since the others came first.
     let last = own.iter().rposition(shares)?;
     let (subject, place) = (stands_in(facts, listener), format!("spec.listeners[{last}]"));
     let of_hostnames = fault.reason == "HostnameConflict";
@@ -179,12 +179,12 @@ pub(in crate::explain) fn conflict(
     Some((name.clone(), finding.fixes(own_hostname)))
 }
 
-/// The object a listener stands in, as reports name it.
+/// The Gateway or ListenerSet that declares a listener, as reports name it.
 pub(super) fn stands_in(facts: &Facts<'_>, listener: &ListenerContext) -> Subject {
     facts.subject(listener.parent.kind.kind(), &listener.parent.key)
 }
 
-/// Whether a listener's condition with this reason says that it can't stand beside another one.
+/// Whether a listener condition with this reason means a conflict with another listener.
 pub(super) fn is_conflict(reason: &str) -> bool {
     matches!(reason, "HostnameConflict" | "ProtocolConflict" | "PortUnavailable")
 }

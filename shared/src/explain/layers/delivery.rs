@@ -1,4 +1,4 @@
-//! Layer 4: whether the proxies took what they were sent, and what Envoy said where they didn't.
+//! Layer 4: whether the proxies ACKed their configuration, and Envoy's error if they didn't.
 
 use super::nack::{self, Culprit};
 use crate::explain::facts::Facts;
@@ -15,7 +15,7 @@ use crate::xds::table::{ResourceType, Table};
 const TYPES: [ResourceType; 4] =
     [ResourceType::Cluster, ResourceType::Endpoints, ResourceType::Listener, ResourceType::Route];
 
-/// The answer for what `subject` became.
+/// The delivery layer for the resources generated from `subject`.
 pub(in crate::explain) fn layer(facts: &Facts<'_>, subject: &Subject, provenance: &Provenance) -> Layer {
     let mut findings = Vec::new();
     let mut summaries = Vec::new();
@@ -32,7 +32,7 @@ pub(in crate::explain) fn layer(facts: &Facts<'_>, subject: &Subject, provenance
         }
         let rejections = rejections(facts, ir_key, pieces, &connected, subject);
         let late: Vec<&&ProxyFacts> = connected.iter().filter(|proxy| !took_all(proxy, table)).collect();
-        // Who refuses something doesn't take it later.
+        // After a NACK there is no ACK to wait for.
         if rejections.is_empty() && !late.is_empty() {
             let held = late.iter().flat_map(|proxy| &proxy.deliveries).find_map(|row| held(row, pieces));
             waiting.push(held.unwrap_or_else(|| {
@@ -65,7 +65,7 @@ pub(in crate::explain) fn layer(facts: &Facts<'_>, subject: &Subject, provenance
     layer
 }
 
-/// No proxy of the fleet is connected, and what runs them may know why.
+/// The finding that no proxy of the fleet is connected, with the infrastructure's error if there is one.
 fn no_proxy(facts: &Facts<'_>, ir_key: &str, subject: &Subject) -> Finding {
     let infra = facts.infra(ir_key);
     let remedy = infra.and_then(|infra| infra.remedy.as_ref()).map(Fix::command);
@@ -120,8 +120,8 @@ fn took_all(proxy: &ProxyFacts, table: &Table) -> bool {
     })
 }
 
-/// A finding for each rejection that concerns `pieces`: an error where the object is to blame, so that its last edit isn't
-/// used, or where nothing is served; a warning where it serves on as before.
+/// A finding for each NACK that affects `pieces`. It is an error if the object caused it, so that its last edit isn't
+/// used, or if nothing is served; a warning if the object is still served as before.
 fn rejections(
     facts: &Facts<'_>,
     ir_key: &str,
@@ -153,7 +153,7 @@ fn rejections(
     findings
 }
 
-/// What Envoy's words, which may be about several listeners one after the other, say about `name`.
+/// Extracts the part about `name` from an Envoy error that may list several listeners.
 fn words_on(name: &str, error: &str) -> String {
     let heading = format!("{name}: ");
     let begins_another =
@@ -163,19 +163,19 @@ fn words_on(name: &str, error: &str) -> String {
     plain(&std::iter::once(first).chain(lines.take_while(|line| !begins_another(line))).collect::<Vec<_>>().join(" "))
 }
 
-/// Envoy's words without the marks that protobuf puts into them, so that nobody parses them.
+/// Strips the markers that protobuf inserts into an Envoy error to discourage parsing.
 fn plain(error: &str) -> String {
     let words = error.split_whitespace().filter(|word| !word.starts_with("goo.gle/debug"));
     words.collect::<Vec<_>>().join(" ")
 }
 
-/// The resources of `kind` that Envoy's words name.
+/// The resources of `kind` that an Envoy error names.
 fn named_in(facts: &Facts<'_>, ir_key: &str, kind: ResourceType, error: &str) -> Vec<String> {
     let Ok(table) = facts.table(ir_key) else { return Vec::new() };
     table.of(kind).iter().filter(|resource| error.contains(&*resource.name)).map(|r| r.name.to_string()).collect()
 }
 
-/// The finding on one rejection by a proxy, which keeps what it had or has nothing.
+/// The finding for one NACK; `keeps` is whether the proxy still has an earlier version.
 fn rejected_finding(
     facts: &Facts<'_>,
     ir_key: &str,
@@ -221,7 +221,7 @@ fn rejected_finding(
     }
 }
 
-/// The finding where the object serves on: only what is new doesn't come.
+/// Downgrades the finding to a warning: the object is still served, and only updates are blocked.
 fn serving_on(finding: Finding, kind: ResourceType) -> Finding {
     let risk = format!("a proxy that starts anew gets no such {}, and serves none of it", kind.label());
     Finding { severity: Severity::Warning, ..finding }.fact("risk", risk)

@@ -1,4 +1,4 @@
-//! Endpoints that discovery calls ready and Envoy gets no use of, in words.
+//! Findings for endpoints that are ready according to service discovery but fail in Envoy.
 
 use crate::explain::facts::evidence::{AdminFacts, Ailing, Ailment};
 use crate::explain::findings as catalogue;
@@ -8,12 +8,12 @@ use crate::explain::words::age;
 /// How many addresses are named; the others are counted.
 const NAMED: usize = 3;
 
-/// The endpoints of `cluster` that take no connection.
+/// The endpoints of `cluster` that refuse connections.
 pub(super) fn dead<'a>(admin: &'a AdminFacts, cluster: &'a str) -> impl Iterator<Item = &'a Ailing> {
     ailing(admin, cluster).filter(|it| matches!(it.what, Ailment::Refuses { .. }))
 }
 
-/// What is wrong with endpoints of `cluster`: one finding for each kind of trouble.
+/// One finding for each kind of endpoint failure in `cluster`.
 pub(in crate::explain) fn findings(admin: &AdminFacts, cluster: &str, subject: &Subject) -> Vec<Finding> {
     if ailing(admin, cluster).next().is_none() {
         return Vec::new();
@@ -48,7 +48,7 @@ pub(in crate::explain) fn findings(admin: &AdminFacts, cluster: &str, subject: &
     refuses.into_iter().chain(may).chain(fails).collect()
 }
 
-/// The endpoints of `cluster` that something is wrong with.
+/// The failing endpoints of `cluster`.
 pub(crate) fn ailing<'a>(admin: &'a AdminFacts, cluster: &'a str) -> impl Iterator<Item = &'a Ailing> {
     let first = admin.ailing.partition_point(|it| it.cluster.as_str() < cluster);
     admin.ailing.iter().skip(first).take_while(move |it| it.cluster == cluster)

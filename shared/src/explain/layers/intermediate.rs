@@ -1,4 +1,4 @@
-//! Layer 2 of a Route: which listeners, routes and destinations it became, and what got lost on the way.
+//! Layer 2 of a Route: the IR listeners, routes and destinations generated from it, and what was dropped.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,7 +28,7 @@ use crate::gatewayapi::fleets::fleet::ListenerContext;
 use crate::ir::destination::{BackendCluster, DestinationSetting, RouteDestination};
 use crate::ir::metadata::ResourceMetadata;
 
-/// What a Route became on one fleet.
+/// Counts of the IR generated from a Route in one fleet.
 #[derive(Default)]
 struct Tally<'a> {
     routes: usize,
@@ -36,7 +36,7 @@ struct Tally<'a> {
     endpoints: usize,
 }
 
-/// The answer for `parents` of `route`.
+/// The IR layer for `parents` of `route`.
 pub(in crate::explain) fn layer(facts: &Facts<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Layer {
     let mut fleets: BTreeMap<&Arc<str>, Tally<'_>> = BTreeMap::new();
     let mut findings = Vec::new();
@@ -48,7 +48,7 @@ pub(in crate::explain) fn layer(facts: &Facts<'_>, route: &RouteFragment, parent
                 continue;
             };
             if !listener_ready {
-                // What answers on one port and not on another is broken there.
+                // A Route that works on one port is still reported as broken on another that isn't ready.
                 findings.extend(listener_findings(facts, gateway, &listener.ir_name));
                 continue;
             }
@@ -98,7 +98,7 @@ pub(in crate::explain) fn layer(facts: &Facts<'_>, route: &RouteFragment, parent
     layer
 }
 
-/// The backends of a destination at a listener, those in clusters that others share among them.
+/// The backends of a destination on a listener, including those in shared clusters.
 fn settings<'d>(
     listener: &'d ListenerDecision,
     destination: &'d RouteDestination,
@@ -108,7 +108,7 @@ fn settings<'d>(
     destination.settings.iter().chain(shared.filter_map(|cluster| cluster.setting.as_ref()))
 }
 
-/// A finding for each backend all of whose endpoints are known and none is ready: Envoy gets them as draining.
+/// A finding for each backend that has endpoints, none of them ready: Envoy gets them as draining.
 fn without_ready_endpoints(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
     let subject = || facts.subject(route.kind.kind(), &route.key);
     let manifest = LazyCell::new(|| facts.route_manifest(route.kind, &route.key));
@@ -143,7 +143,7 @@ fn without_ready_endpoints(facts: &Facts<'_>, route: &RouteFragment, parent: &Pa
     findings
 }
 
-/// Settings of Backends that a Route sends to and that do nothing.
+/// Findings for settings that have no effect on the Backends that a Route sends to.
 fn without_effect(facts: &Facts<'_>, parent: &ParentDecision) -> Vec<Finding> {
     let routes = parent.attachments().flat_map(|(_, _, routes)| routes);
     let below_http = parent.below_http().filter_map(|(_, route)| route.destination());
@@ -160,7 +160,7 @@ fn without_effect(facts: &Facts<'_>, parent: &ParentDecision) -> Vec<Finding> {
     backends.filter_map(found).collect()
 }
 
-/// Backends of a UDPRoute for which TLS is asked. That is about their connections alone (GEP-1897).
+/// Findings for backends of a UDPRoute that have TLS configured, which only applies to TCP connections (GEP-1897).
 fn unencrypted_datagrams(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
     let of_udp = parent.below_http().filter(|(_, it)| matches!(it, Layer4Route::Udp(_)));
     let backends = of_udp.filter_map(|(listener, it)| Some(settings(listener, it.destination()?))).flatten();
@@ -176,7 +176,7 @@ fn unencrypted_datagrams(facts: &Facts<'_>, route: &RouteFragment, parent: &Pare
     backends.filter(|it| it.tls.is_some()).filter_map(|it| it.metadata.as_deref()).map(found).collect()
 }
 
-/// Where a Route's manifest names the backend that `metadata` is about.
+/// The field path of the backendRef in a Route's manifest that matches `metadata`.
 fn reference_to(manifest: &Value, metadata: &ResourceMetadata) -> Option<String> {
     let own = value_at(manifest, "metadata.namespace").and_then(Value::as_str).unwrap_or("default");
     let is_it = |reference: &Value| {
@@ -227,7 +227,7 @@ fn summary(findings: &[Finding]) -> String {
     }
 }
 
-/// What keeps a listener from being served, other than a conflict, which layer 1 tells.
+/// The findings that keep a listener from being served, except conflicts, which layer 1 reports.
 pub(in crate::explain) fn listener_findings(facts: &Facts<'_>, gateway: &ObjectKey, ir_name: &str) -> Vec<Finding> {
     let context = facts.outcome.translation.gateway(gateway);
     let Some(listener) = context.and_then(|context| context.listeners.iter().find(|l| &*l.ir_name == ir_name)) else {
@@ -309,7 +309,7 @@ fn certificate(facts: &Facts<'_>, parent: &Subject, path: &str) -> Option<Object
     Some(ObjectKey::new(text("namespace").unwrap_or(&parent.namespace), text("name")?))
 }
 
-/// The IR of whole fleets: their listeners, and how many routes these have.
+/// Summarizes the IR of whole fleets: the number of listeners and routes.
 pub(in crate::explain) fn fleets_in_words(facts: &Facts<'_>, ir_keys: &[Arc<str>]) -> String {
     let words = ir_keys.iter().map(|key| match facts.outcome.translation.xds.get(key) {
         Some(ir) => {

@@ -1,4 +1,4 @@
-//! Why no listener of a Gateway takes a Route, and which one would.
+//! Why no listener of a Gateway accepts a Route, and which one would.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ use crate::gatewayapi::parent::Parent;
 use crate::ir::infra::PORTS_OF_THE_PROXY;
 use crate::similar::similar;
 
-/// Why a parent doesn't take a Route.
+/// Why a parent doesn't accept a Route.
 pub(super) struct Refusal {
     pub(in crate::explain) summary: String,
     pub(in crate::explain) findings: Vec<Finding>,
@@ -35,11 +35,11 @@ struct Meeting<'a> {
     parent: &'a ParentDecision,
     /// What the parentRef names.
     named: &'a Parent,
-    /// The listeners that stand in it.
+    /// The listeners that this parent declares.
     listeners: &'a [ListenerContext],
-    /// All of the Gateway: they share its ports.
+    /// All listeners of the Gateway, which share its ports.
     beside: &'a [ListenerContext],
-    /// Those of other Gateways on the same ports.
+    /// Listeners of other Gateways on the same ports.
     neighbours: &'a [Neighbour],
     /// The Route, as reports name it.
     subject: &'a Subject,
@@ -47,8 +47,8 @@ struct Meeting<'a> {
     path: String,
 }
 
-/// Why no listener takes the Route: the checks that were failed last come first, they are the closest to success. `place` is what
-/// the parentRef names, and its Gateway.
+/// Why no listener accepts the Route. Listeners that failed a later check come first, since they are closest to
+/// accepting it. `place` is the parentRef's target and its Gateway.
 pub(super) fn no_listener(
     facts: &Facts<'_>,
     route: &RouteFragment,
@@ -68,7 +68,7 @@ pub(super) fn no_listener(
                     .found(subject.clone(), summary.clone())
                     .at("spec.rules")
                     .fix("make a Route of each rule, and attach each to a listener of its own");
-                // It is the Route's fault, whichever listener is asked.
+                // The fault is in the Route, so it is the same for every listener.
                 return Refusal { summary, findings: vec![finding] };
             }
             ListenerOutcome::NoUsableRule => {
@@ -94,8 +94,8 @@ pub(super) fn no_listener(
     Refusal { summary, findings: found.into_iter().map(|(_, _, finding)| finding).collect() }
 }
 
-/// Listeners that the parentRef means beside those that take the Route, and that would take it but for its namespace: on
-/// their ports its requests find nothing.
+/// For a Route that some of the parentRef's listeners accept: warnings for the others that reject it only for its
+/// namespace. On their ports its requests match no route.
 pub(super) fn refused_elsewhere(
     facts: &Facts<'_>,
     route: &RouteFragment,
@@ -131,7 +131,7 @@ impl<'a> Meeting<'a> {
         Self { facts, route, parent, named, listeners, beside, neighbours, subject, path }
     }
 
-    /// Whether the Route and the listener at `index` are for the same names.
+    /// Whether the Route's hostnames intersect those of the listener at `index`.
     fn has_common_hostnames(&self, index: usize) -> bool {
         let own = self.listeners.get(index).map(|listener| &listener.ir_name);
         let index = self.beside.iter().position(|listener| Some(&listener.ir_name) == own);
@@ -140,12 +140,12 @@ impl<'a> Meeting<'a> {
         })
     }
 
-    /// What the parentRef names, as reports name it.
+    /// The parentRef's target, as reports name it.
     fn named_subject(&self) -> Subject {
         self.facts.subject(self.named.kind.kind(), &self.named.key)
     }
 
-    /// Whether the listener at `index` would take the Route if the parentRef named it.
+    /// Whether the listener at `index` would accept the Route if the parentRef named it.
     fn would_take(&self, index: usize) -> bool {
         let Some(listener) = self.listeners.get(index) else { return false };
         let namespace = &self.route.key.namespace;
@@ -157,14 +157,14 @@ impl<'a> Meeting<'a> {
             && self.has_common_hostnames(index)
     }
 
-    /// To name a listener that takes the Route instead of the one that is named.
+    /// A fix that points the parentRef at another listener that accepts the Route.
     fn other_listener(&self) -> Option<Fix> {
-        // Without a name every listener was asked already.
+        // Without a `sectionName`, every listener was already tried.
         let name = self.parent.parent.section_name.as_ref()?;
         let named = self.listeners.iter().find(|it| it.listener.name == *name);
         let index = (0..self.listeners.len()).find(|index| {
             let other = self.listeners.get(*index);
-            // What is encrypted stays so, and ends where it did.
+            // A TLS listener may only be replaced by one with the same TLS mode.
             let is_as_safe = named
                 .zip(other)
                 .is_none_or(|(named, other)| encryption(named).is_none_or(|wanted| Some(wanted) == encryption(other)));
@@ -173,7 +173,7 @@ impl<'a> Meeting<'a> {
         Some(self.attach_to(self.listeners.get(index)?))
     }
 
-    /// To name `listener`, which may have another port than the parentRef asks for.
+    /// A fix that points the parentRef at `listener`, also changing its port if that differs.
     fn attach_to(&self, listener: &ListenerContext) -> Fix {
         let listener = &listener.listener;
         let mut changes = vec![fix::set(&format!("{}.sectionName", self.path), listener.name.as_str())];
@@ -196,7 +196,8 @@ impl<'a> Meeting<'a> {
         hostnames.unwrap_or_default()
     }
 
-    /// What the Route has in common with the listener belongs to the listener `closer`.
+    /// The summary and finding for when the more specific listener `closer` takes the hostnames that the Route shares
+    /// with this one.
     fn left_to(&self, closer: &str) -> (String, Finding) {
         let wanted = list(self.hostnames(), "and");
         let finding = catalogue::NO_COMMON_HOSTNAME
@@ -277,7 +278,7 @@ impl<'a> Meeting<'a> {
         (summary, finding)
     }
 
-    /// To let the listener take Routes of `namespaces` alone. Without their labels a selector finds none of them.
+    /// A fix that allows Routes from `namespaces` only; `None` if one lacks the name label that the selector needs.
     fn only(&self, path: &str, namespaces: &[&str]) -> Option<Fix> {
         const NAME: &str = "kubernetes.io/metadata.name";
         let known = self.facts.outcome.resources.namespaces();
@@ -311,7 +312,7 @@ impl<'a> Meeting<'a> {
         let summary = format!("listener {name} of {} doesn't take the kind {kind}", self.named.key);
         let (allows, asked) = (Fact::new("allowed", allows), Fact::new("asked", kind));
         if let Some(other) = self.other_listener() {
-            // There is a listener for it: the Route names the wrong one.
+            // Another listener accepts this kind, so the Route names the wrong one.
             let finding = catalogue::KIND_NOT_ALLOWED
                 .found(self.subject.clone(), summary.clone())
                 .at(format!("{}.sectionName", self.path))
@@ -328,13 +329,13 @@ impl<'a> Meeting<'a> {
             let change = fix::append(&path, json!({"kind": kind}));
             finding.at(path).fix(Fix::patch(&on_gateway, vec![change]))
         } else {
-            // To list the kind there would only take the listener from the Routes it has.
+            // Listing the kind there would only detach the listener's existing Routes.
             finding.at(format!("{place}.protocol")).fixes(self.new_listener())
         };
         (summary, finding)
     }
 
-    /// To give the Gateway or ListenerSet a listener that carries the Route's kind.
+    /// A fix that adds a listener for the Route's kind to the Gateway or ListenerSet.
     fn new_listener(&self) -> Option<Fix> {
         let protocol = protocol_for(self.route.kind);
         let port = match self.route.kind {
@@ -415,7 +416,7 @@ impl<'a> Meeting<'a> {
 /// The protocols a listener can have.
 const PROTOCOLS: [&str; 5] = ["HTTP", "HTTPS", "TLS", "TCP", "UDP"];
 
-/// The protocol that carries Routes of this kind and needs nothing else.
+/// The protocol that carries Routes of this kind and needs no further configuration.
 const fn protocol_for(kind: RouteKind) -> &'static str {
     match kind {
         RouteKind::Http | RouteKind::Grpc => "HTTP",
@@ -428,15 +429,15 @@ const fn protocol_for(kind: RouteKind) -> &'static str {
 /// The hostname inside `wide` that is closest to `name`.
 fn inside(name: &str, wide: &str) -> String {
     match (wide.strip_prefix("*."), name.split('.').next()) {
-        // A wildcard doesn't cover the domain itself: what it covers is meant.
+        // A wildcard doesn't match the bare domain, so suggest the wildcard itself.
         (Some(domain), _) if domain == name => wide.to_owned(),
         (Some(domain), Some(first)) => format!("{first}.{domain}"),
         _ => wide.to_owned(),
     }
 }
 
-/// A port near `port` that neither a proxy nor a listener has, of whatever Gateway: on one host they get into each other's
-/// way. People know 8080 for 80 and 8443 for 443.
+/// A port near `port` that isn't used by the proxy itself or by any Gateway's listener, since those would collide on
+/// one host. Prefers the familiar 8080 for 80 and 8443 for 443.
 pub(super) fn free_port(facts: &Facts<'_>, port: i32) -> Option<i32> {
     let resources = &facts.outcome.resources;
     let of_gateways = resources.gateways().iter().flat_map(|gateway| &gateway.spec.listeners).map(|it| it.port);
@@ -446,7 +447,7 @@ pub(super) fn free_port(facts: &Facts<'_>, port: i32) -> Option<i32> {
     (near..=65_535).find(|free| !taken.contains(free) && !PORTS_OF_THE_PROXY.contains(free))
 }
 
-/// Whether clients speak TLS to a listener, and whether it ends there.
+/// The listener's TLS mode; `None` if it doesn't use TLS.
 fn encryption(listener: &ListenerContext) -> Option<TlsModeType> {
     let Listener { protocol, tls, .. } = &listener.listener;
     let is_encrypted = matches!(protocol, ProtocolType::Https | ProtocolType::Tls);

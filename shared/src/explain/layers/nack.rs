@@ -1,4 +1,4 @@
-//! From Envoy's words to the object and field that caused them, where that can be proven.
+//! Traces an Envoy NACK message back to the object and field that caused it, where possible.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,21 +11,22 @@ use crate::explain::facts::sources::{Identity, needed};
 use crate::explain::report::Subject;
 use crate::gatewayapi::decision::{ParentOutcome, RouteFragment};
 
-/// Who is to blame for a rejection.
+/// The object that caused a rejection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Culprit {
     /// The object.
     pub object: Subject,
     /// Its field, if that is known too.
     pub path: Option<String>,
-    /// Whether only this one can have caused it: Envoy named it, or its value stands in Envoy's words and nowhere else.
+    /// Whether this is the only possible cause: the error names the object, or contains a value that only this object
+    /// has.
     pub proven: bool,
 }
 
-/// Values shorter than this stand in too many texts to prove anything.
+/// Shorter values match too many messages to prove anything.
 const TELLING: usize = 2;
 
-/// The address that Envoy's `error` says it can't listen on because somebody else does.
+/// The address that Envoy failed to bind because it is already in use, if `error` says so.
 #[must_use]
 pub fn taken_address(error: &str) -> Option<&str> {
     let (_, rest) = error.split_once("cannot bind '")?;
@@ -33,7 +34,7 @@ pub fn taken_address(error: &str) -> Option<&str> {
     why.starts_with("Address already in use").then_some(address)
 }
 
-/// The object behind the fleet that Envoy's `error` is about.
+/// The object in the fleet that caused Envoy's `error`.
 #[must_use]
 pub fn culprit(facts: &Facts<'_>, ir_key: &str, error: &str) -> Option<Culprit> {
     let behind = behind(facts, ir_key);
@@ -60,7 +61,7 @@ pub fn culprit(facts: &Facts<'_>, ir_key: &str, error: &str) -> Option<Culprit> 
     }
     let Some(longest) = holding.iter().map(|(length, _, _)| *length).max() else {
         let by_a_word = by_a_word(facts, &behind, error);
-        // Nobody knows better what Envoy can't read than who writes it by hand.
+        // Hand-written patches are the most likely source of configuration that Envoy can't parse.
         let patch = if by_a_word.as_ref().is_some_and(|it| it.proven) { None } else { patch(facts, &behind, error) };
         return patch.or(by_a_word);
     };
@@ -69,7 +70,7 @@ pub fn culprit(facts: &Facts<'_>, ir_key: &str, error: &str) -> Option<Culprit> 
     Some(Culprit { object: facts.subject(kind, key), path: Some(path.clone()), proven: best.next().is_none() })
 }
 
-/// The Routes and policies whose words can get into what the fleet is served.
+/// The Routes and policies whose values can end up in the fleet's configuration.
 #[must_use]
 pub fn behind(facts: &Facts<'_>, ir_key: &str) -> BTreeSet<Identity> {
     let routes = facts.outcome.translation.routes.values().filter(|route| is_in(route, ir_key));
@@ -79,7 +80,7 @@ pub fn behind(facts: &Facts<'_>, ir_key: &str) -> BTreeSet<Identity> {
     routes.chain(policies.map(|policy| (policy.id.kind.names().kind.to_owned(), policy.id.key.clone()))).collect()
 }
 
-/// What an object says, with the paths: all of its `spec`, or of patches what they put in.
+/// An object's values with their paths: its whole `spec`, or the values that its JSON patches insert.
 fn settings(facts: &Facts<'_>, (kind, key): &Identity) -> Vec<(String, Value)> {
     let manifest = facts.outcome.resources.get(kind, key).and_then(|object| object.manifest().ok());
     let Some(spec) = manifest.and_then(|mut manifest| manifest.get_mut("spec").map(Value::take)) else {
@@ -96,7 +97,7 @@ fn settings(facts: &Facts<'_>, (kind, key): &Identity) -> Vec<(String, Value)> {
     }
 }
 
-/// The patch of a resource that Envoy's `error` names.
+/// The JSON patch that targets a resource named in Envoy's `error`.
 fn patch(facts: &Facts<'_>, behind: &BTreeSet<Identity>, error: &str) -> Option<Culprit> {
     behind.iter().find_map(|(kind, key)| {
         let policy = facts.outcome.resources.written().get(kind, key)?;
@@ -108,7 +109,8 @@ fn patch(facts: &Facts<'_>, behind: &BTreeSet<Identity>, error: &str) -> Option<
     })
 }
 
-/// The object with a word that Envoy's `error` has, too: the word that the fewest objects behind the fleet have.
+/// Finds the culprit by a word that it shares with Envoy's `error`, using the word that the fewest of the fleet's
+/// objects contain.
 fn by_a_word(facts: &Facts<'_>, behind: &BTreeSet<Identity>, error: &str) -> Option<Culprit> {
     let said: BTreeSet<&str> = words(error).collect();
     let mut objects = behind.clone();
@@ -126,18 +128,18 @@ fn by_a_word(facts: &Facts<'_>, behind: &BTreeSet<Identity>, error: &str) -> Opt
     Some(Culprit { object: facts.subject(kind, key), path: Some(path.clone()), proven })
 }
 
-/// The words of a text that are long enough to tell something.
+/// The words of a text that are long enough to be significant.
 fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_alphanumeric() && c != '_' && c != '-').filter(|word| word.len() > TELLING)
 }
 
-/// Whether a word is somebody's own, and not one that Envoy may say of itself: it has a digit, an underscore, or a capital
-/// that doesn't begin it.
+/// Whether a word looks user-defined rather than like Envoy's own wording: it has a digit, underscore or capital after
+/// its first character.
 fn is_coined(word: &str) -> bool {
     word.chars().skip(1).any(|c| c.is_uppercase() || c.is_ascii_digit() || c == '_')
 }
 
-/// Which of the words `said` stand under `value`, each with the first field that has it.
+/// Collects the words of `said` that occur in `value`, each with the first field that contains it.
 fn words_in(value: &Value, path: String, said: &BTreeSet<&str>, found: &mut BTreeMap<String, String>) {
     match value {
         Value::String(text) => {
@@ -165,14 +167,14 @@ fn is_in(route: &RouteFragment, ir_key: &str) -> bool {
     })
 }
 
-/// The index of the rule that a generated name in `error` speaks of.
+/// The rule index in a generated name in `error`.
 fn rule_in(error: &str, in_names: &str) -> Option<usize> {
     let (_, rest) = error.split_once(in_names)?;
     let digits: String = rest.strip_prefix("rule/")?.chars().take_while(char::is_ascii_digit).collect();
     digits.parse().ok()
 }
 
-/// The longest text under `value` that stands in `error`, as its length and its path.
+/// The length and path of the longest string in `value` that occurs in `error`.
 fn longest_quoted(value: &Value, path: String, error: &str) -> Option<(usize, String)> {
     match value {
         Value::String(text) => (text.len() >= TELLING && quotes(error, text)).then_some((text.len(), path)),
@@ -190,7 +192,7 @@ fn longest_quoted(value: &Value, path: String, error: &str) -> Option<(usize, St
     }
 }
 
-/// Whether the texts of a field are the user's own words, which can end up in Envoy's.
+/// Whether a field holds user-defined text that can appear in Envoy's errors.
 fn is_telling(field: &str) -> bool {
     const OTHERS: [&str; 10] = [
         "parentRefs",
@@ -207,7 +209,7 @@ fn is_telling(field: &str) -> bool {
     !OTHERS.contains(&field)
 }
 
-/// Whether `text` stands in `error` as a whole: not as part of a longer word.
+/// Whether `text` occurs in `error` on word boundaries.
 fn quotes(error: &str, text: &str) -> bool {
     error.match_indices(text).any(|(at, _)| {
         let before = error.get(..at).and_then(|before| before.chars().next_back());

@@ -1,4 +1,4 @@
-//! What is wrong with a Gateway that a Route names, or with its class, before any listener is asked.
+//! Faults of a Route's parent Gateway or its class, found before any listener is considered.
 
 use serde_json::{Value, json};
 
@@ -17,10 +17,10 @@ use crate::gatewayapi::fleets::classes::ClassDecision;
 use crate::gatewayapi::parent::Parent;
 use crate::similar::similar;
 
-/// How many objects are offered where any of them may be meant.
+/// The maximum number of candidate objects to suggest.
 const OFFERED: usize = 3;
 
-/// The Gateways a Route may be meant for, by the parentRef at `index` or by one that isn't there yet.
+/// Fixes that attach a Route to a candidate Gateway, through the parentRef at `index` or a new one.
 pub(super) fn gateways_to_name(facts: &Facts<'_>, route: &Subject, index: Option<usize>) -> Vec<Fix> {
     let translation = &facts.outcome.translation;
     let all = facts.outcome.resources.gateways().iter().map(|gateway| gateway.key());
@@ -39,7 +39,7 @@ pub(super) fn gateways_to_name(facts: &Facts<'_>, route: &Subject, index: Option
     ours.iter().take(OFFERED).map(named).collect()
 }
 
-/// The finding that the Gateway isn't there which `reference` at `path` of `subject` leads to, with what may be meant.
+/// The finding, with suggestions, that the Gateway named by `reference` at `path` of `subject` doesn't exist.
 pub(super) fn no_such_gateway(
     facts: &Facts<'_>,
     subject: &Subject,
@@ -52,7 +52,7 @@ pub(super) fn no_such_gateway(
     (summary, gateway_hints(facts, subject, path, reference, gateway, finding))
 }
 
-/// Adds what may have been meant to that finding.
+/// Adds suggestions to the finding for a missing Gateway.
 fn gateway_hints(
     facts: &Facts<'_>,
     route: &Subject,
@@ -94,7 +94,7 @@ fn gateway_hints(
     finding.fixes(others).fix(format!("create Gateway {gateway}"))
 }
 
-/// Why no Gateway has the listeners of the ListenerSet `key`; none where one has.
+/// Why the ListenerSet `key` isn't attached to a Gateway; `None` if it is.
 pub(in crate::explain) fn unattached_set(facts: &Facts<'_>, key: &ObjectKey) -> Option<(String, Finding)> {
     let set = facts.outcome.resources.listener_sets().get(key)?;
     let subject = facts.subject(ListenerSet::KIND, key);
@@ -128,7 +128,7 @@ pub(in crate::explain) fn unattached_set(facts: &Facts<'_>, key: &ObjectKey) -> 
     ))
 }
 
-/// Whose a class is that isn't ours: another controller's, nobody's, or ours but not accepted.
+/// Why a Gateway's class isn't served: it belongs to another controller, doesn't exist, or is ours but not accepted.
 pub(in crate::explain) fn foreign_class(facts: &Facts<'_>, gateway: &ObjectKey, class: &str) -> (String, Finding) {
     let resources = &facts.outcome.resources;
     let on_gateway = facts.subject("Gateway", gateway);
@@ -156,7 +156,7 @@ pub(in crate::explain) fn foreign_class(facts: &Facts<'_>, gateway: &ObjectKey, 
     }
     let controller = &object.spec.controller_name;
     let ours = &facts.outcome.config.controller_name;
-    // Who runs two control planes gives one of them a longer name: that is no slip.
+    // A name that contains ours is probably a second control plane, not a typo.
     if !controller.contains(&**ours) && !similar(controller, [&**ours]).is_empty() {
         let subject = facts.subject("GatewayClass", &ObjectKey::new("", class));
         let finding = catalogue::FOREIGN_CLASS
@@ -169,7 +169,7 @@ pub(in crate::explain) fn foreign_class(facts: &Facts<'_>, gateway: &ObjectKey, 
         return (format!("GatewayClass {class} of Gateway {gateway} has a controllerName that isn't ours"), finding);
     }
     if classes.is_empty() {
-        // There is no class to serve by: this one was meant to be it, or the configuration names another controller.
+        // No class is ours: either this one was meant to be, or the configuration has the wrong controller name.
         let subject = facts.subject("GatewayClass", &ObjectKey::cluster(class));
         let finding = catalogue::FOREIGN_CLASS
             .found(subject.clone(), format!("its controllerName is {controller}, and ours is {ours}: no class is ours"))
@@ -224,7 +224,7 @@ pub(in crate::explain) fn refused_class(facts: &Facts<'_>, class: &str) -> Findi
     let asked = decision.and_then(|decision| decision.class.spec.parameters_ref.as_ref());
     let proxies = facts.outcome.resources.envoy_proxies();
     let wanted = asked.map(|asked| ObjectKey::new(asked.namespace.as_deref().unwrap_or_default(), &asked.name));
-    // What is there under that name may be asked for by a wrong group or kind.
+    // The EnvoyProxy may exist but be referenced with the wrong group or kind.
     if let Some(wanted) = wanted {
         let there = facts.nameable("envoyproxies", proxies.iter().map(|proxy| proxy.key()));
         let near = similar(&wanted.name, there.iter().map(|key| &*key.name));

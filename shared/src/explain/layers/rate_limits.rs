@@ -1,5 +1,5 @@
-//! Whether somebody counts requests for limits over all proxies. Where nobody does they are refused, or the limits protect
-//! nothing: the configuration file says which.
+//! Whether the global rate limit service works. If it doesn't, requests are either rejected or not limited, depending
+//! on the configuration file.
 
 use super::delivery::proxies;
 use super::endpoints::{ailing, in_words};
@@ -10,11 +10,11 @@ use crate::explain::findings as catalogue;
 use crate::explain::report::{Finding, Severity, Subject};
 use crate::xds::rate_limit_service::CLUSTER;
 
-/// What is amiss with the rate limit service, as far as `provenance` needs it. `is_of_one_route` where all of `subject` depends on
-/// it.
+/// The findings on the rate limit service, if `provenance` uses it. `is_of_one_route` means that all of `subject`
+/// depends on the service.
 ///
 /// # Errors
-/// Why that isn't known, as it stands behind `unknown, because`.
+/// Why its state is unknown, worded to follow `unknown, because`.
 pub(super) fn findings(
     facts: &Facts<'_>,
     provenance: &Provenance,
@@ -63,7 +63,7 @@ pub(super) fn findings(
     Ok(findings)
 }
 
-/// The endpoints of the service where a proxy gets an answer from none of them.
+/// The failing endpoints of the service, if a proxy gets a response from none of its endpoints.
 fn out_of_reach(admin: &AdminFacts) -> Option<Vec<&Ailing>> {
     let count = admin.endpoints.get(CLUSTER)?;
     let is_dead = |it: &&Ailing| it.used && !matches!(it.what, Ailment::MayRefuse { .. });

@@ -1,4 +1,4 @@
-//! What is wrong with references of a Route: not permitted, not there, not usable, or without a ready endpoint.
+//! Faults in a Route's references: not permitted, missing, invalid, or without a ready endpoint.
 
 use std::net::IpAddr;
 
@@ -24,7 +24,7 @@ struct Reference {
     kind: String,
     key: ObjectKey,
     port: Option<i64>,
-    /// Where in the Route it stands.
+    /// Its field path in the Route.
     path: String,
 }
 
@@ -66,14 +66,14 @@ pub(in crate::explain) fn others(facts: &Facts<'_>, route: &RouteFragment, paren
     })
 }
 
-/// One finding for each of `faults`, each once.
+/// One finding for each of `faults`, without duplicates.
 fn findings<'f>(
     facts: &Facts<'_>,
     route: &RouteFragment,
     faults: impl Iterator<Item = &'f RouteFault>,
     make: impl Fn(&RouteFault, Option<Reference>) -> Option<Finding>,
 ) -> Vec<Finding> {
-    // Most routes have no fault, and writing one out takes longer than all else that is asked of it.
+    // Lazy, because most routes have no fault and serializing a route costs more than everything else here.
     let manifest = std::cell::LazyCell::new(|| facts.route_manifest(route.kind, &route.key));
     let mut found = Vec::new();
     for fault in faults {
@@ -85,7 +85,7 @@ fn findings<'f>(
     found
 }
 
-/// The finding on `fault`, before there is any advice.
+/// The finding for `fault`, without fixes.
 fn found(facts: &Facts<'_>, route: &RouteFragment, fault: &RouteFault, definition: Definition) -> Finding {
     let Diagnostic { path, reason: _, message, origin, remedy: _ } = &fault.diagnostic;
     let (subject, path) = match origin.as_deref() {
@@ -96,11 +96,11 @@ fn found(facts: &Facts<'_>, route: &RouteFragment, fault: &RouteFault, definitio
     if path.is_root() { finding } else { finding.at(path.to_string()) }
 }
 
-/// Which entry of the catalogue a fault is.
+/// The catalogue entry for a fault.
 fn definition(fault: &RouteFault) -> Definition {
     let path = fault.diagnostic.path.to_string();
     let on_filter = path.contains(".filters[") && !path.contains(".backendRef");
-    // What an HTTPRouteFilter refers to is part of it for Envoy Gateway, and a reference for people.
+    // Envoy Gateway treats an HTTPRouteFilter's references as part of the filter, but users see them as references.
     let in_filter = |origin: &Origin| origin.kind != HttpRouteFilterResource::KIND || names_an_object(&origin.path);
     let leads_on = on_filter && fault.diagnostic.origin.as_deref().is_some_and(in_filter);
     match (fault.condition, fault.diagnostic.reason) {
@@ -113,7 +113,7 @@ fn definition(fault: &RouteFault) -> Definition {
     }
 }
 
-/// What to change in the object that a reference leads to.
+/// Fixes for the referenced object.
 fn in_origin(facts: &Facts<'_>, origin: &Origin) -> Vec<Fix> {
     let Origin { kind, key, path } = origin;
     let path = path.to_string();
@@ -131,7 +131,7 @@ fn in_origin(facts: &Facts<'_>, origin: &Origin) -> Vec<Fix> {
     vec![Fix::patch(&facts.subject(kind, key), vec![fix::remove(&format!("{endpoint}.fqdn")), address])]
 }
 
-/// What to change in the reference, or to create where it leads.
+/// Fixes that change the reference or create its target.
 fn in_reference(
     facts: &Facts<'_>,
     route: &RouteFragment,
@@ -148,17 +148,17 @@ fn in_reference(
             fixes
         }
         "InvalidKind" => {
-            // Group and kind of a Service are said by neither being there.
+            // A reference to a Service omits both group and kind.
             let service = facts.outcome.resources.services().get(key).is_some();
             let manifest = facts.route_manifest(route.kind, &route.key);
             let fields = ["group", "kind"].map(|field| format!("{path}.{field}"));
-            // An empty group may be the default and not written down.
+            // An empty group may be a default that isn't in the file.
             let is_written = |field: &&String| value_at(&manifest, field).is_some_and(|value| value != "");
             let written = fields.iter().filter(is_written);
             let changes = written.map(|field| fix::remove(field)).collect();
             service.then(|| Fix::patch(&subject, changes).meaning(&format!("Service {key}"))).into_iter().collect()
         }
-        // All that keeps the kind itself from being used.
+        // This is the only thing that can make the kind itself unsupported.
         "UnsupportedValue" if kind == Backend::KIND && fault.diagnostic.path.to_string().ends_with(".kind") => vec![
             "write `extensionApis: {enableBackend: true}` into the EnvoyGateway configuration; beside files it is named by \
              `--config FILE`"
@@ -187,7 +187,7 @@ fn names_an_object(path: &FieldPath) -> bool {
     path.to_string().contains("Ref.")
 }
 
-/// To refer to a port that the Service has for the Route's protocol, or to give the port that protocol.
+/// Fixes that switch to a Service port with the Route's protocol, or change the port to that protocol.
 fn ports(facts: &Facts<'_>, route: &RouteFragment, reference: &Reference) -> Vec<Fix> {
     let Reference { group: _, kind, key, port, path } = reference;
     let Some(service) = facts.outcome.resources.services().get(key).filter(|_| kind == "Service") else {
@@ -208,7 +208,7 @@ fn ports(facts: &Facts<'_>, route: &RouteFragment, reference: &Reference) -> Vec
     fixes
 }
 
-/// What stands at `path` of a Route's manifest, if that is a reference.
+/// The reference at `path` in a Route's manifest, if there is one.
 fn reference(manifest: &Value, path: &str, namespace: &str) -> Option<Reference> {
     let (path, found) = reference_at(manifest, path)?;
     let text = |field: &str| found.get(field).and_then(Value::as_str);

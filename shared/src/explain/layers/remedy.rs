@@ -1,4 +1,5 @@
-//! What mends a fault of a field: what whoever found it knows, what the object shows, or else to correct it, by its name.
+//! Fixes for a field's fault: the diagnostic's own remedy, one inferred from the object, or else advice to correct the
+//! named field.
 
 use serde_json::{Value, json};
 
@@ -10,7 +11,7 @@ use crate::explain::findings::NOT_ASKED;
 use crate::explain::fix::{self, Fix};
 use crate::explain::report::Subject;
 
-/// The ways to mend `fault` of `subject`; there is always one.
+/// The fixes for `fault` of `subject`; never empty.
 pub(in crate::explain) fn fixes(facts: &Facts<'_>, subject: &Subject, fault: &Diagnostic) -> Vec<Fix> {
     let Diagnostic { path, reason, message: _, origin, remedy } = fault;
     let elsewhere = origin.as_deref().map(|Origin { kind, key, path }| (facts.subject(kind, key), path));
@@ -20,7 +21,7 @@ pub(in crate::explain) fn fixes(facts: &Facts<'_>, subject: &Subject, fault: &Di
     let manifest = object.and_then(|object| object.manifest().ok()).unwrap_or(Value::Null);
     let place = Place { facts, subject, manifest, path: path.to_string() };
     let fixes = match remedy.as_deref() {
-        // What is merged of several policies may stand in another one.
+        // With merged policies, the field may be in another policy.
         Some(Remedy::Instead(value)) if value_at(&place.manifest, &place.path).is_some() => {
             vec![Fix::set(&place.subject, &place.path, value.clone())]
         }
@@ -34,11 +35,11 @@ pub(in crate::explain) fn fixes(facts: &Facts<'_>, subject: &Subject, fault: &Di
     if fixes.is_empty() { vec![place.corrected().into()] } else { fixes }
 }
 
-/// To create the missing ReferenceGrant in `namespace`.
+/// A fix that creates the missing ReferenceGrant in `namespace`.
 pub(super) fn grant(namespace: &str, from: (&str, &str, &str), to: (&str, &str, &str)) -> Fix {
     let (from_group, from_kind, from_namespace) = from;
     let (to_group, to_kind, to_name) = to;
-    // The name says what is granted, so that it is no other grant's.
+    // The name is built from what is granted, so that it can't collide with another grant.
     let name = format!("{from_kind}-{from_namespace}-{to_kind}-{to_name}").to_lowercase();
     Fix::create(json!({
         "apiVersion": "gateway.networking.k8s.io/v1",
@@ -101,19 +102,19 @@ impl Place<'_> {
         only.map_or_else(|| self.found(), |fix| vec![fix])
     }
 
-    /// What is answered at once has nothing to copy.
+    /// A fix that removes mirror filters, since a request that is answered directly can't be mirrored.
     fn without_mirrors(&self, reason: &str) -> Option<Fix> {
         let filters = value_at(&self.manifest, &self.path).filter(|_| reason == "IncompatibleFilters")?.as_array()?;
         let mirrors = filters
             .iter()
             .enumerate()
             .filter(|(_, filter)| filter.get("type").and_then(Value::as_str) == Some("RequestMirror"));
-        // Each that goes moves those behind it.
+        // Remove from the end, since each removal shifts the later indexes.
         let changes: Vec<_> = mirrors.rev().map(|(index, _)| fix::remove(&format!("{}[{index}]", self.path))).collect();
         (!changes.is_empty()).then(|| Fix::patch(&self.subject, changes).with("or mirror in a rule of its own"))
     }
 
-    /// The Host header isn't changed like others, but by a filter that is made for it.
+    /// A fix that replaces a Host header modifier with a URLRewrite filter, the only way to change that header.
     fn rewritten_host(&self) -> Option<Fix> {
         let (filter, _) =
             self.path.split_once(".requestHeaderModifier.").filter(|_| self.subject.kind == "HTTPRoute")?;
@@ -126,7 +127,7 @@ impl Place<'_> {
         is_all.then(|| Fix::set(&self.subject, filter, rewrite))
     }
 
-    /// The filter of another gateway's kind may be there as one of ours.
+    /// A fix for an extensionRef with another implementation's kind, if a similarly named HTTPRouteFilter exists.
     fn filter_of_ours(&self) -> Option<Fix> {
         self.path.strip_suffix(".extensionRef.kind")?;
         let Reference { path, group: _, kind: _, key } = self.reference()?;
@@ -136,7 +137,7 @@ impl Place<'_> {
         Some(Fix::set(&self.subject, path, reference).meaning(&format!("{kind} {}", near.name)))
     }
 
-    /// What to do about a reference to an object that isn't there.
+    /// Fixes for a reference to a missing object.
     fn found(&self) -> Vec<Fix> {
         let Some(Reference { path, group: _, kind, key }) = self.reference() else { return Vec::new() };
         if self.facts.outcome.resources.get(kind, &key).is_some() {

@@ -1,4 +1,4 @@
-//! Requests that a Route matches and never gets: another one, or another rule of it, has them (Gateway API, "conflict
+//! Shadowed matches: another Route, or another rule of the same Route, takes precedence (Gateway API, "conflict
 //! resolution": the older Route wins, then the first by name).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,7 +17,7 @@ use crate::ir::destination::RouteDestination;
 use crate::ir::listener::tcp::TcpRoute;
 use crate::ir::route::http::HttpRoute;
 
-/// Who has what a Route matches, too.
+/// The rule or Route that takes precedence for a match.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Winner {
     /// An earlier rule of the same Route.
@@ -26,11 +26,11 @@ enum Winner {
     Route(String),
 }
 
-/// What a Route asks for, and what of it goes to others.
+/// How many matches a Route has, and which of them are shadowed.
 #[derive(Default)]
 struct Shares {
     asked: usize,
-    /// By who has it: the rules, or the names, that are matched in vain.
+    /// The shadowed rules or server names, by winner.
     lost: BTreeMap<Winner, BTreeSet<String>>,
     lost_ones: usize,
 }
@@ -42,7 +42,7 @@ impl Shares {
     }
 }
 
-/// A finding for each winner: an error where nothing is left to the Route.
+/// A finding for each winner; an error if the Route is completely shadowed.
 pub(in crate::explain) fn findings(
     facts: &Facts<'_>,
     route: &RouteFragment,
@@ -87,12 +87,12 @@ pub(in crate::explain) fn findings(
     shares.lost.iter().map(finding).collect()
 }
 
-/// What others have of the HTTP routes on one listener.
+/// Records the shadowed HTTP routes on one listener.
 fn of_http(facts: &Facts<'_>, route: &RouteFragment, listener: &str, pieces: &[Arc<HttpRoute>], shares: &mut Shares) {
     let translation = &facts.outcome.translation;
     let own = RouteId { kind: route.kind, key: route.key.clone() };
     let Some(summary) = translation.listeners.get(listener) else { return };
-    // As assembly puts them in order.
+    // The same order as in assembly.
     let rank = |id: &RouteId| translation.routes.get(id).map(|route| (route.kind, route.created, route.key.clone()));
     let mut seen = BTreeMap::new();
     for piece in pieces {
@@ -109,7 +109,7 @@ fn of_http(facts: &Facts<'_>, route: &RouteFragment, listener: &str, pieces: &[A
     }
 }
 
-/// What others have of a listener below HTTP.
+/// Records what is shadowed of a TLS, TCP or UDP route on one listener.
 fn below_http(facts: &Facts<'_>, ir_key: &str, listener: &str, piece: &Layer4Route, shares: &mut Shares) {
     let Some(ir) = facts.outcome.translation.xds.get(ir_key) else { return };
     let owner = |destination: Option<&Arc<RouteDestination>>| {
@@ -131,7 +131,7 @@ fn below_http(facts: &Facts<'_>, ir_key: &str, listener: &str, piece: &Layer4Rou
                 let inspector = route.tls.as_ref().and_then(|tls| tls.inspector.as_ref());
                 inspector.map(|inspector| inspector.snis.clone())
             };
-            // Without server names the listener goes as a whole.
+            // Without SNI names, one route takes the whole listener.
             for name in names(own).map_or_else(|| vec![None], |names| names.into_iter().map(Some).collect()) {
                 shares.asked += 1;
                 let has = |route: &&TcpRoute| {

@@ -1,4 +1,4 @@
-//! Layer 3: whether what an object became stands in the snapshot that is served, and whether that is the latest.
+//! Layer 3: whether an object's resources are in the served snapshot, and whether that snapshot is the latest.
 
 use crate::explain::facts::Facts;
 use crate::explain::facts::evidence::Known;
@@ -9,7 +9,7 @@ use crate::explain::words::{count, list};
 use crate::xds::table::ResourceType;
 use crate::xds::{FAILED_CLOSED, FAILED_OPEN, Problem, plain_name};
 
-/// The answer for what `subject` became.
+/// The snapshot layer for the resources generated from `subject`.
 pub(in crate::explain) fn layer(facts: &Facts<'_>, subject: &Subject, provenance: &Provenance) -> Layer {
     let mut findings = Vec::new();
     let mut summaries = Vec::new();
@@ -42,7 +42,7 @@ pub(in crate::explain) fn layer(facts: &Facts<'_>, subject: &Subject, provenance
     }
 }
 
-/// The resources by name, or only their number where they are many.
+/// The resources by name, or just their counts if there are many.
 fn in_words(pieces: &Pieces) -> String {
     const NAMED: usize = 3;
     let named: Vec<String> = pieces
@@ -78,13 +78,13 @@ fn held_back(facts: &Facts<'_>, ir_key: &str, subject: &Subject) -> Option<Findi
     )
 }
 
-/// The parts of the IR that no Envoy resource could be made of, as far as they are among `pieces`.
+/// Findings for the parts of the IR among `pieces` that couldn't be translated to Envoy resources.
 fn problems(facts: &Facts<'_>, ir_key: &str, pieces: &Pieces, subject: &Subject) -> Vec<Finding> {
     let problems = facts.outcome.snapshots.get(ir_key).map(|snapshot| &*snapshot.problems).unwrap_or_default();
     problems
         .iter()
         .filter(|problem| {
-            // A listener that can't be made is called like its route configuration, and after its Gateway.
+            // A listener that can't be built has the name of its route configuration, which starts with its Gateway's.
             let is_called = |name: &String| *plain_name(name) == *problem.object;
             pieces.route_configurations.iter().chain(&pieces.listeners).any(is_called)
                 || problem.object.strip_prefix(&subject.key()).is_some_and(|rest| rest.starts_with('/'))
@@ -94,7 +94,7 @@ fn problems(facts: &Facts<'_>, ir_key: &str, pieces: &Pieces, subject: &Subject)
         .collect()
 }
 
-/// The finding on one such part.
+/// The finding for a part of the IR that couldn't be translated.
 pub(in crate::explain) fn not_built(subject: &Subject, problem: &Problem) -> Finding {
     let definition = catalogue::XDS_NOT_BUILT;
     let unanswered = |severity| Finding {
@@ -110,7 +110,7 @@ pub(in crate::explain) fn not_built(subject: &Subject, problem: &Problem) -> Fin
     }
 }
 
-/// Whether a message speaks of one of `pieces` by name, or of the object itself.
+/// Whether a message names one of `pieces` or the object itself.
 fn concerns(message: &str, pieces: &Pieces, subject: &Subject) -> bool {
     message.contains(&format!("{}/{}", subject.kind.to_lowercase(), subject.key()))
         || pieces.clusters.iter().any(|name| message.contains(name.as_str()))

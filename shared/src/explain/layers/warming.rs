@@ -1,4 +1,4 @@
-//! Layer 5: whether Envoy is done warming, and whether anything healthy stands behind it.
+//! Layer 5: whether Envoy has finished warming, and whether it has healthy endpoints.
 
 use super::delivery::proxies;
 use super::{endpoints, rate_limits};
@@ -10,7 +10,7 @@ use crate::explain::report::{Finding, Layer, LayerName, Severity, Subject};
 use crate::explain::words::list;
 use crate::xds::plain_name;
 
-/// The answer for what `subject` became.
+/// The warming layer for the resources generated from `subject`.
 pub(in crate::explain) fn layer(facts: &Facts<'_>, subject: &Subject, provenance: &Provenance) -> Layer {
     let mut findings = Vec::new();
     let mut silent = Vec::new();
@@ -77,7 +77,7 @@ pub(in crate::explain) fn layer(facts: &Facts<'_>, subject: &Subject, provenance
     layer
 }
 
-/// What one proxy lacks of `pieces`.
+/// Findings for the resources in `pieces` that aren't ready at one proxy.
 fn of_proxy(node: &str, admin: &AdminFacts, pieces: &Pieces, subject: &Subject) -> Vec<Finding> {
     let AdminFacts {
         asked_at: _,
@@ -102,7 +102,7 @@ fn of_proxy(node: &str, admin: &AdminFacts, pieces: &Pieces, subject: &Subject) 
         }
     }
     for name in pieces.route_configurations.iter().filter(|name| !routes.contains(name)) {
-        // The routes that it has from before serve on, and the answer of the layer before says what holds up the others.
+        // The older routes keep serving, and the delivery layer reports what delays the new ones.
         let has_older = routes.iter().any(|older| plain_name(older) == plain_name(name));
         if !has_older || !pieces.routes.is_subset(older_routes) {
             found(catalogue::NOT_LOADED, format!("route configuration {} isn't loaded", plain_name(name)));
@@ -128,7 +128,7 @@ fn of_proxy(node: &str, admin: &AdminFacts, pieces: &Pieces, subject: &Subject) 
         findings.extend(endpoints::findings(admin, name, subject).into_iter().map(|it| it.fact("proxy", node)));
     }
     if !is_of_one_route(subject) {
-        // One backend that is down takes nothing from the others.
+        // One backend being down doesn't affect the others.
         let of_backends = [catalogue::CLUSTER_WARMING, catalogue::NO_HEALTHY_ENDPOINT, catalogue::NO_CONNECTION];
         let of_backends = findings.iter_mut().filter(|it| of_backends.iter().any(|of| of.code() == it.code));
         of_backends.for_each(|finding| finding.severity = Severity::Warning);
@@ -136,12 +136,12 @@ fn of_proxy(node: &str, admin: &AdminFacts, pieces: &Pieces, subject: &Subject) 
     findings
 }
 
-/// Whether the object is a Route or a policy, and not what many of them share.
+/// Whether the object is a Route or a policy rather than a Gateway, GatewayClass or ListenerSet.
 fn is_of_one_route(subject: &Subject) -> bool {
     !["Gateway", "GatewayClass", "ListenerSet"].contains(&subject.kind.as_str())
 }
 
-/// What is amiss with what runs the proxies.
+/// Findings for the proxies' infrastructure.
 fn of_infra(ir_key: &str, infra: &InfraFacts, subject: &Subject) -> Vec<Finding> {
     let InfraFacts { wanted, ready, behind_service, addresses, trouble, remedy: _ } = infra;
     let mut findings = Vec::new();

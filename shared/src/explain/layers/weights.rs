@@ -10,7 +10,7 @@ use crate::explain::fix::Fix;
 use crate::explain::report::Finding;
 use crate::gatewayapi::decision::{RouteFragment, RouteKind};
 
-/// A finding for each rule of an HTTPRoute none of whose backends has a share of the requests, unless a filter answers them.
+/// A finding for each HTTPRoute rule whose backends get no traffic, unless a filter responds instead.
 pub(super) fn without_a_share(facts: &Facts<'_>, route: &RouteFragment) -> Vec<Finding> {
     let object = facts.outcome.resources.http_routes().get(&route.key).filter(|_| route.kind == RouteKind::Http);
     let rules = object.map_or(&[][..], |object| &object.spec.rules);
@@ -20,7 +20,7 @@ pub(super) fn without_a_share(facts: &Facts<'_>, route: &RouteFragment) -> Vec<F
         if rule.backend_refs.is_empty() {
             let cause = "the rule names no backend and no filter answers, so its requests get status 500";
             let within = format!("spec.rules[{index}]");
-            // A field that nobody knows may be what was to name them.
+            // An unknown field may be a misspelling of the one that names the backends.
             if let Some(unknown) = facts.sources.unknown_field(route.kind.kind(), &route.key, &within) {
                 return Finding { cause: cause.to_owned(), ..said(catalogue::RULE_NOT_USED, unknown, &subject) };
             }
@@ -44,7 +44,7 @@ fn is_idle(rule: &HttpRouteRule) -> bool {
     rule.backend_refs.iter().all(|backend| backend.weight == Some(0))
 }
 
-/// Whether a filter of the rule answers without a backend. What is wrong with a filter is told elsewhere.
+/// Whether a filter of the rule responds without a backend. Filter faults are reported elsewhere.
 fn is_answered(facts: &Facts<'_>, route: &ObjectKey, rule: &HttpRouteRule) -> bool {
     rule.filters.iter().any(|HttpRouteRuleFilter { request_redirect, extension_ref, .. }| {
         let extension = extension_ref.as_ref().map(|it| ObjectKey::new(&route.namespace, &it.name));

@@ -1,4 +1,5 @@
-//! Which policies count for an object, what they are merged with and what they override: read off what translation decided.
+//! Which policies apply to an object, what they are merged with and what they override, based on translation's
+//! decisions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,10 +20,10 @@ use crate::gatewayapi::policies::attachment::decision::PolicyDecision;
 use crate::gatewayapi::policies::attachment::spec::INVALID;
 use crate::redaction;
 
-/// Fields that say where a policy counts, not what it asks for.
+/// Fields that control where a policy applies rather than its settings.
 const ATTACHMENT: [&str; 4] = ["targetRef", "targetRefs", "targetSelectors", "mergeType"];
 
-/// One way in which a policy counts.
+/// A policy as it applies somewhere, with its merge partner and overrides.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Counting<'t> {
     policy: &'t WrittenId,
@@ -30,7 +31,7 @@ struct Counting<'t> {
     overrides: BTreeSet<&'t WrittenId>,
 }
 
-/// The policies that count for an object; of a policy, all that it has a part in or gives way to.
+/// The policies that apply to an object; for a policy, every entry in which it applies, is merged or is overridden.
 pub(in crate::explain) fn of(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> Vec<EffectivePolicy> {
     let translation = &facts.outcome.translation;
     let gateways = translation.fleets.values().flat_map(|fleet| &fleet.gateways);
@@ -61,7 +62,7 @@ pub(in crate::explain) fn of(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> 
                     .filter(is_about)
                     .for_each(|it| note(it, place.clone()));
             }
-            // All others have what their listeners have.
+            // All other Routes inherit their listeners' policies.
             let with_own: BTreeSet<&RouteId> = translation.policies.routes(kind).collect();
             for route in with_own.into_iter().filter_map(|id| translation.routes.get(id)) {
                 let place = match facts.may_name(route.kind.row(), &route.key) {
@@ -81,7 +82,7 @@ pub(in crate::explain) fn of(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> 
     found.into_iter().map(|(counting, places)| told(facts, counting, places, may_read)).collect()
 }
 
-/// What counts for a listener: of each kind the closest, and all that patch its fleet.
+/// The policies that apply to a listener: the most specific of each kind, and all that patch its fleet.
 fn of_listener<'t>(facts: &Facts<'t>, gateway: &GatewayContext, listener: &ListenerContext) -> Vec<Counting<'t>> {
     let whole = Parent::gateway(gateway.gateway.key());
     let distance = |decision: &PolicyDecision| {
@@ -103,7 +104,7 @@ fn of_listener<'t>(facts: &Facts<'t>, gateway: &GatewayContext, listener: &Liste
     closest.chain(of_kind(WrittenKind::EnvoyPatchPolicy).map(alone)).collect()
 }
 
-/// What counts for a Route, each with where.
+/// The policies that apply to a Route, each with where it applies.
 fn of_route<'t>(facts: &Facts<'t>, route: &'t RouteFragment) -> Vec<(Counting<'t>, String)> {
     let mut found = Vec::new();
     for parent in &route.parents {
@@ -142,7 +143,7 @@ const fn alone(policy: &WrittenId) -> Counting<'_> {
     Counting { policy, merged_with: None, overrides: BTreeSet::new() }
 }
 
-/// One that can't be used as it is written keeps others away nevertheless.
+/// Whether the policy holds its target. An invalid policy still does, and so blocks others.
 fn has_place(decision: &PolicyDecision) -> bool {
     decision.faults.iter().all(|fault| fault.reason == INVALID)
 }

@@ -1,4 +1,4 @@
-//! An object of a kind that only extension servers know: which routes refer to it, and what servers make of it.
+//! Explains an extension resource: which routes refer to it, and how extension servers responded.
 
 use crate::api::kinds::ObjectKind;
 use crate::api::kubernetes::metadata::ObjectKey;
@@ -11,7 +11,7 @@ use crate::explain::report::{Finding, Layer, LayerName, Severity, Subject};
 use crate::explain::words::{count, list};
 use crate::extension_server::{Answer, Question};
 
-/// What a Route is called for somebody who may know the object, but not those that refer to it.
+/// The placeholder for a Route when the caller may see the object but not the Routes that refer to it.
 const UNNAMED: &str = "a Route that you may not list";
 
 fn may_be_named(facts: &Facts<'_>, route: &Subject) -> bool {
@@ -19,7 +19,8 @@ fn may_be_named(facts: &Facts<'_>, route: &Subject) -> bool {
     ObjectKind::named(&route.kind).is_some_and(|kind| facts.may_name(kind, &key))
 }
 
-/// What a question is about, such as `route httproute/shop/checkout/rule/0`; nothing where that may not be named.
+/// The subject of an extension server request, such as `route httproute/shop/checkout/rule/0`; `None` if the caller may
+/// not see it.
 fn about<'q>(facts: &Facts<'_>, question: &'q Question) -> Option<&'q str> {
     let route = question.about.split_once(' ').and_then(|(_, name)| provenance::origin(facts, name));
     route.is_none_or(|(route, _)| may_be_named(facts, &route)).then_some(&*question.about)
@@ -42,14 +43,14 @@ pub(super) fn places(facts: &Facts<'_>, object: &Written) -> Vec<String> {
     places
 }
 
-/// That no route refers to an object that is there to be referred to.
+/// The finding for an object that is meant to be referenced, but that no route refers to.
 pub(super) fn unused(subject: &Subject) -> Finding {
     catalogue::ATTACHED_TO_NOTHING
         .found(subject.clone(), "no route that is served refers to it: proxies and extension servers don't know it")
         .fix("name it in a rule of a Route of its namespace: as the `extensionRef` of a filter, or in `backendRefs`")
 }
 
-/// What servers said to all that they were asked with it.
+/// The IR layer, from the servers' responses to all requests that included the object.
 pub(super) fn heard(facts: &Facts<'_>, object: &Written, subject: &Subject) -> Layer {
     let asked = facts.mentions(object).asked;
     let answers = facts.outcome.resources.answers();
@@ -66,7 +67,7 @@ pub(super) fn heard(facts: &Facts<'_>, object: &Written, subject: &Subject) -> L
     if let Some(worst) = findings.first().filter(|finding| finding.severity == Severity::Error) {
         return Layer::no(LayerName::Ir, worst.cause.clone(), findings);
     }
-    // Some are asked only when others have answered.
+    // Some requests are only sent once others have been answered.
     let of_fleets =
         || provenance::fleets_of(facts, object).into_iter().filter_map(|it| facts.outcome.snapshots.get(&it));
     let waits = waits
@@ -102,7 +103,7 @@ fn open(facts: &Facts<'_>, question: &Question) -> String {
     format!("extension server {} hasn't answered yet about {about}", question.server)
 }
 
-/// What a server didn't answer, and what comes of it.
+/// The finding for a failed extension server request, with its effect.
 fn failed(facts: &Facts<'_>, subject: &Subject, ir_key: &str, question: &Question, error: &str) -> Finding {
     let server = &question.server;
     let said = format!("extension server {server} failed at {}: {error}", question.about);
@@ -119,7 +120,7 @@ fn failed(facts: &Facts<'_>, subject: &Subject, ir_key: &str, question: &Questio
     }
 }
 
-/// That it does nothing, since no server gets it with anything.
+/// The finding for an object that has no effect because no hook sends it to a server.
 fn unseen(subject: &Subject) -> Finding {
     catalogue::NO_EFFECT_YET
         .found(subject.clone(), "no extension server gets it, so nothing comes of it")

@@ -1,4 +1,4 @@
-//! A Gateway, layer by layer: its class and listeners, then everything its fleet is served.
+//! A Gateway, layer by layer: its class and listeners, then all resources served to its fleet.
 
 use std::sync::Arc;
 
@@ -72,7 +72,7 @@ pub(super) fn conflicted(facts: &Facts<'_>, gateway: &ObjectKey, listeners: &[Li
     (!findings.is_empty()).then(|| Layer::no(LayerName::Attachment, words, findings))
 }
 
-/// Settings of its EnvoyProxy that this version doesn't do yet.
+/// Findings for settings of its EnvoyProxy that this version doesn't implement yet.
 fn without_effect(facts: &Facts<'_>, context: &GatewayContext) -> Vec<Finding> {
     let object = match &context.own_envoy_proxy {
         Some(key) => facts.subject("EnvoyProxy", key),
@@ -83,13 +83,13 @@ fn without_effect(facts: &Facts<'_>, context: &GatewayContext) -> Vec<Finding> {
         let path = format!("spec.{field}");
         let cause = format!("{path} of its EnvoyProxy has no effect");
         let finding = catalogue::NO_EFFECT_YET.found(object.clone(), cause).fix("nothing, if you can do without it");
-        // The object is the Gateway where several EnvoyProxies come together.
+        // When several EnvoyProxies are merged, the finding is on the Gateway, which has no such path.
         if context.own_envoy_proxy.is_some() { finding.at(path) } else { finding }
     };
     fields.map(found).collect()
 }
 
-/// What of its EnvoyProxy keeps proxies from being made as it asks.
+/// Findings for EnvoyProxy settings that keep the proxies from being created as configured.
 fn not_as_asked(facts: &Facts<'_>, context: &GatewayContext) -> Vec<Finding> {
     let outcome = facts.outcome;
     let (Some(fleet), Some(proxy)) = (outcome.translation.fleets.get(&context.ir_key), &context.envoy_proxy) else {
@@ -100,7 +100,7 @@ fn not_as_asked(facts: &Facts<'_>, context: &GatewayContext) -> Vec<Finding> {
     } else {
         "no proxy is made or changed"
     };
-    // What the configuration file says of all proxies is no object.
+    // The defaults for all proxies in the configuration file aren't an object.
     let written = outcome.resources.envoy_proxies().get(&proxy.key()).map(|it| manifest_of(&**it)).unwrap_or_default();
     let found = |fault: Diagnostic| {
         let path = fault.path.to_string();
@@ -118,7 +118,7 @@ fn not_as_asked(facts: &Facts<'_>, context: &GatewayContext) -> Vec<Finding> {
     infra::faults::faults(&fleet.infra, &outcome.config).into_iter().map(found).collect()
 }
 
-/// What keeps a listener of `gateway` from being served, or is amiss with it, other than a conflict.
+/// The errors and warnings of a listener of `gateway`, except conflicts.
 pub(super) fn unfitness(facts: &Facts<'_>, gateway: &ObjectKey, listener: &ListenerContext) -> Vec<Finding> {
     let is_fit = listener.ready && listener.faults.is_empty();
     if is_fit || conflict(facts, gateway, listener).is_some() {
@@ -131,7 +131,7 @@ pub(super) fn unfitness(facts: &Facts<'_>, gateway: &ObjectKey, listener: &Liste
     findings
 }
 
-/// Layer 2: are the listeners of `parent` fit to serve, and how many Routes do they have?
+/// Layer 2: are the listeners of `parent` valid, and how many Routes do they have?
 pub(super) fn intermediate(facts: &Facts<'_>, context: &GatewayContext, parent: &Parent, keys: &[Arc<str>]) -> Layer {
     let key = context.gateway.key();
     let listeners = context.listeners_of(parent);

@@ -1,4 +1,4 @@
-//! One listener, layer by layer: can it stand beside the others, is it fit, and do proxies have what its port is served?
+//! One listener, layer by layer: is it free of conflicts, is it valid, and do the proxies have its port's resources?
 
 use super::gateway::unfitness;
 use crate::api::kubernetes::metadata::Object as _;

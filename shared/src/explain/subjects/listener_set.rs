@@ -1,4 +1,5 @@
-//! A ListenerSet, layer by layer: does its Gateway take it, are its listeners fit, and what is their fleet served?
+//! A ListenerSet, layer by layer: does its Gateway accept it, are its listeners valid, and what is served to their
+//! fleet?
 
 use std::sync::Arc;
 

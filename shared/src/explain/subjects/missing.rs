@@ -1,4 +1,4 @@
-//! The answer about an object that isn't there: was it in a broken file, or was something else meant?
+//! Explains a missing object: is it in a broken file, or was another object meant?
 
 use crate::api::kubernetes::metadata::ObjectKey;
 use crate::api::written::of_extension_key;
@@ -12,7 +12,7 @@ use crate::explain::report::{Finding, Layer, LayerName, Subject};
 use crate::explain::words::list;
 use crate::similar::similar;
 
-/// The layers of an object nobody has seen.
+/// The layers of an object that doesn't exist.
 pub(in crate::explain) fn layers(facts: &Facts<'_>, kind: Kind, subject: &Subject) -> Vec<Layer> {
     let broken = facts.sources.faults_of(&subject.kind, &ObjectKey::new(&subject.namespace, &subject.name));
     let (summary, findings) = if broken.is_empty() {
@@ -27,7 +27,7 @@ pub(in crate::explain) fn layers(facts: &Facts<'_>, kind: Kind, subject: &Subjec
     layers
 }
 
-/// The finding on an object that nobody has, with what may have been meant.
+/// The finding for an object that doesn't exist, with suggestions.
 fn not_found(facts: &Facts<'_>, kind: Kind, subject: &Subject) -> Finding {
     let finding = catalogue::NO_SUCH_OBJECT.found(subject.clone(), format!("nothing that was read is {subject}"));
     let keys = facts.nameable(kind.plural(), facts.outcome.resources.keys(kind.kind()).into_iter());
@@ -48,8 +48,8 @@ fn not_found(facts: &Facts<'_>, kind: Kind, subject: &Subject) -> Finding {
     finding.fact("seen", seen).fix(catalogue::NO_SUCH_OBJECT.fix)
 }
 
-/// The key that people know an object by. One of another kind than `subject` has none here: what only extension servers know is
-/// of one kind to us.
+/// The key that users know an object by; `None` if its kind isn't that of `subject`. Extension resources are all one
+/// kind internally, so their real kind has to be checked.
 fn as_named(kind: Kind, subject: &Subject, key: ObjectKey) -> Option<ObjectKey> {
     if kind != EXTENSION {
         return Some(key);
@@ -58,7 +58,7 @@ fn as_named(kind: Kind, subject: &Subject, key: ObjectKey) -> Option<ObjectKey> 
     (own_kind == subject.kind).then(|| ObjectKey::new(&key.namespace, name))
 }
 
-/// To ask about another object.
+/// A "did you mean" fix that runs `explain` on another object.
 fn asking(kind: &str, key: &ObjectKey) -> Fix {
     let place = if key.namespace.is_empty() { String::new() } else { format!(" -n {}", key.namespace) };
     let command = format!("kubectl gateway explain {}/{}{place}", kind.to_lowercase(), key.name);

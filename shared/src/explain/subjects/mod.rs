@@ -1,4 +1,4 @@
-//! What is asked about: each kind of object and how its layers are put together.
+//! Builds the layers for each kind of object that can be explained.
 
 pub(super) mod effective_policies;
 mod extension;
@@ -20,7 +20,7 @@ use crate::api::kubernetes::metadata::ObjectKey;
 use crate::gatewayapi::decision::ParentDecision;
 use crate::gatewayapi::engine::assembly::RouteId;
 
-/// The layers of an object that serves or says how others do; nothing where there is none.
+/// The layers of an object that serves traffic or configures how others do; `None` if it doesn't exist.
 pub(super) fn layers(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> Option<Vec<Layer>> {
     let resources = &facts.outcome.resources;
     match kind {
@@ -34,12 +34,12 @@ pub(super) fn layers(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> Option<V
             let fragment = facts.outcome.translation.routes.get(&RouteId { kind, key: key.clone() })?;
             Some(route::layers(facts, fragment, &fragment.parents.iter().collect::<Vec<&ParentDecision>>()))
         }
-        // Who uses it has to be known first.
+        // These need their users to be resolved first.
         Kind::Used(_) => None,
     }
 }
 
-/// `layers` with what is amiss where their object is kept: in its file, or in the cluster.
+/// Adds to `layers` the findings from the object's source: file faults, or a stale status in the cluster.
 pub(super) fn at_the_source(facts: &Facts<'_>, subject: &Subject, layers: Vec<Layer>) -> Vec<Layer> {
     let mut layers = sources::needing(facts, subject, sources::remarked(facts, subject, layers));
     if let Some(attachment) = layers.first_mut() {

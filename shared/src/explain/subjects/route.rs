@@ -6,7 +6,7 @@ use crate::explain::layers::{attachment, delivery, intermediate, snapshot, warmi
 use crate::explain::report::{Layer, LayerName, Verdict};
 use crate::gatewayapi::decision::{ParentDecision, RouteFragment};
 
-/// The five layers of `route`, as far as `parents` of it go.
+/// The five layers of `route`, considering only `parents`.
 pub(in crate::explain) fn layers(facts: &Facts<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Vec<Layer> {
     let subject = facts.subject(route.kind.kind(), &route.key);
     let attached = attachment::layer(facts, route, parents);

@@ -1,4 +1,5 @@
-//! One rule of a Route, and one backend of a rule: what the Route's layers say, without what is the matter of others.
+//! The layers of one rule of a Route, or of one backend of a rule: the Route's layers without the findings on the
+//! others.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use crate::explain::report::{Finding, Layer, LayerName, Severity, Subject, Verdi
 use crate::gatewayapi::decision::{ParentDecision, ParentOutcome, RouteFragment};
 use crate::ir::metadata::ResourceMetadata;
 
-/// The layers of the rule at `place`, where those of its Route are `whole`.
+/// The layers of the rule at index `place`, given its Route's layers `whole`.
 pub(in crate::explain) fn layers(
     facts: &Facts<'_>,
     route: &RouteFragment,
@@ -36,11 +37,11 @@ pub(in crate::explain) fn layers(
     whole.iter().map(of).collect()
 }
 
-/// Where a rule sends requests.
+/// A backend reference of a rule.
 pub(in crate::explain) struct Reference {
-    /// The rule's place.
+    /// The rule's index.
     rule: usize,
-    /// Where it stands in the Route.
+    /// Its field path in the Route.
     path: String,
     /// The kind it names.
     pub(in crate::explain) kind: String,
@@ -71,7 +72,7 @@ impl Reference {
         backends.chain(mirrors).map(read).collect()
     }
 
-    /// Whether something in the IR was made from what it names.
+    /// Whether the IR element with this metadata was generated from the referenced backend.
     fn is(&self, metadata: Option<&Arc<ResourceMetadata>>) -> bool {
         metadata.is_some_and(|it| {
             let port = self.port.map(|port| port.to_string()).unwrap_or_default();
@@ -97,7 +98,7 @@ pub(in crate::explain) fn of_backend(
     layers
 }
 
-/// Whether proxies have the `clusters` that lead to a backend, and it is healthy; `is_alone` where these lead to nothing else.
+/// The warming layer for a backend's `clusters`; `is_alone` means that they contain no other backend.
 pub(super) fn warming_of(facts: &Facts<'_>, subject: &Subject, clusters: &Provenance, is_alone: bool) -> Layer {
     let is_sent_to = clusters.values().any(|pieces| !pieces.clusters.is_empty());
     let warming = behind(facts, subject, clusters);
@@ -111,7 +112,7 @@ pub(super) fn warming_of(facts: &Facts<'_>, subject: &Subject, clusters: &Proven
     }
 }
 
-/// Whether proxies have what stands behind a rule, and whether it is healthy.
+/// Whether the proxies have a rule's clusters, and whether those are healthy.
 fn behind(facts: &Facts<'_>, subject: &Subject, clusters: &Provenance) -> Layer {
     let none = clusters.values().all(|pieces| pieces.clusters.is_empty());
     match facts.live {
@@ -121,11 +122,11 @@ fn behind(facts: &Facts<'_>, subject: &Subject, clusters: &Provenance) -> Layer 
     }
 }
 
-/// What is the matter of one rule or reference.
+/// Matches the findings that belong to one rule or reference.
 struct Matter<'r> {
     path: String,
     causes: BTreeSet<&'r str>,
-    /// Why policies close it, as findings say it.
+    /// The reasons why policies close it, worded as in findings.
     closings: BTreeSet<String>,
 }
 
@@ -140,12 +141,12 @@ impl<'r> Matter<'r> {
         }
     }
 
-    /// Whether a finding on the Route `subject` is about it.
+    /// Whether a finding on the Route `subject` belongs to this rule or reference.
     fn covers(&self, finding: &Finding, subject: &Subject) -> bool {
         self.names(finding, subject) || self.closings.contains(&finding.cause)
     }
 
-    /// The same without what policies do to the rule as a whole.
+    /// Like `covers`, but ignores policies that close the whole rule.
     fn names(&self, finding: &Finding, subject: &Subject) -> bool {
         let is_at = finding.path.as_ref().is_some_and(|path| path.starts_with(&self.path));
         (is_at && finding.object == *subject) || self.causes.contains(finding.cause.as_str())
@@ -156,12 +157,12 @@ fn rules(route: &RouteFragment) -> impl Iterator<Item = usize> {
     0..route.parents.iter().map(|parent| parent.rules).max().unwrap_or_default()
 }
 
-/// A layer of a Route, as far as these findings go.
+/// A Route's layer, narrowed to the findings that match `is_ours`.
 fn narrowed(layer: &Layer, is_ours: impl Fn(&Finding) -> bool) -> Layer {
     let findings: Vec<Finding> = layer.findings.iter().filter(|finding| is_ours(finding)).cloned().collect();
     match findings.iter().find(|finding| finding.severity == Severity::Error) {
         Some(worst) => Layer::no(layer.name, worst.cause.clone(), findings),
-        // One without a finding of its own is no better than the whole.
+        // The errors belong to others, so this part passes. A layer that is broken without any finding stays broken.
         None if layer.verdict == Verdict::No && !layer.findings.is_empty() => {
             Layer { findings, ..Layer::yes(layer.name, "") }
         }
@@ -169,7 +170,7 @@ fn narrowed(layer: &Layer, is_ours: impl Fn(&Finding) -> bool) -> Layer {
     }
 }
 
-/// The clusters in which a backend of a rule is, and whether it is alone in each.
+/// The clusters that contain a rule's backend, and whether it is the only backend in each.
 fn clusters_of(route: &RouteFragment, backend: &Reference) -> (Provenance, bool) {
     let mut found = Provenance::new();
     let mut is_alone = true;
@@ -198,7 +199,7 @@ fn clusters_of(route: &RouteFragment, backend: &Reference) -> (Provenance, bool)
     (found, is_alone)
 }
 
-/// Whether every endpoint of these clusters is healthy at every proxy that told.
+/// Whether every endpoint of these clusters is healthy at every proxy that responded.
 fn all_healthy(facts: &Facts<'_>, clusters: &Provenance) -> bool {
     clusters.iter().all(|(ir_key, pieces)| {
         let Ok(Known::Is(proxies)) = facts.fleet(ir_key).map(|fleet| &fleet.proxies) else { return false };

@@ -1,4 +1,4 @@
-//! Targets that a policy names and that aren't there: what was probably meant.
+//! Findings and suggestions for policy targets that don't exist.
 
 use serde_json::Value;
 
@@ -11,7 +11,7 @@ use crate::explain::fix::Fix;
 use crate::explain::report::{Finding, Subject};
 use crate::similar::similar;
 
-/// A target as it stands in the policy.
+/// A target as written in the policy.
 struct Named<'p> {
     path: String,
     kind: ObjectKind,
@@ -28,7 +28,7 @@ impl Named<'_> {
 
 /// The targets that a policy names, of kinds that are known.
 fn named(policy: &Written) -> Vec<Named<'_>> {
-    // Of an object for an extension server all of it is kept.
+    // An extension resource is stored whole, so its spec is one level down.
     let spec = if policy.id.kind == WrittenKind::Extension { policy.spec.get("spec") } else { Some(&policy.spec) };
     let Some(spec) = spec else { return Vec::new() };
     let several = spec.get("targetRefs").and_then(Value::as_array).into_iter().flatten().enumerate();
@@ -71,7 +71,7 @@ pub(super) fn attached_to_nothing(facts: &Facts<'_>, subject: &Subject, policy: 
         .fix(format!("create {words}, or name a target that exists"))
 }
 
-/// The part of a target that was probably meant by one that isn't there: a listener, a rule or a port.
+/// A fix for a `sectionName` that doesn't exist: the most similar listener, rule or port name.
 pub(super) fn section_meant(facts: &Facts<'_>, subject: &Subject, policy: &Written) -> Option<Fix> {
     named(policy).iter().find_map(|Named { path, kind, key, section }| {
         let manifest = facts.outcome.resources.get(kind.names().kind, key)?.manifest().ok()?;

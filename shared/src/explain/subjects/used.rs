@@ -1,5 +1,5 @@
-//! What others use and what serves nothing by itself: a Service, a Backend, a Secret, an EnvoyProxy. Who does, what is wrong with
-//! that, and what proxies have of it.
+//! Explains objects that serve no traffic by themselves, such as a Service, Backend, Secret or EnvoyProxy: which
+//! objects use them, what is wrong with those references, and their state at the proxies.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,10 +20,10 @@ use crate::explain::words::{age, count, list};
 use crate::gatewayapi::status::backend::backend_status;
 use crate::resources::references::named_at;
 
-/// The kinds of which an agent in a cluster reads those alone that something refers to.
+/// The kinds of which an in-cluster agent only reads the referenced objects.
 const READ_BY_NAME: [ObjectKind; 2] = [ObjectKind::Secret, ObjectKind::ConfigMap];
 
-/// The layers of the object `key` of `kind`; nothing where there is none.
+/// The layers of the object `key` of `kind`; `None` if it doesn't exist.
 pub(in crate::explain) fn layers(facts: &Facts<'_>, kind: ObjectKind, key: &ObjectKey) -> Option<Vec<Layer>> {
     let object = facts.outcome.resources.get(kind.names().kind, key);
     let usages = facts.usages(kind);
@@ -34,7 +34,7 @@ pub(in crate::explain) fn layers(facts: &Facts<'_>, kind: ObjectKind, key: &Obje
     };
     let object = object?;
     let subject = facts.subject(kind.names().kind, key);
-    // Whose names may not be told, their faults may not either.
+    // If the caller may not see a user's name, it may not see its faults either.
     let told: Users = users.iter().filter(|(kind, key)| facts.may_name(*kind, key)).cloned().collect();
     let attachment = Layer::yes(LayerName::Attachment, in_words(facts, &told, users.len() - told.len()));
     let findings = complaints(facts, &told, kind, &subject);
@@ -74,7 +74,7 @@ fn idle(fault: Option<Finding>) -> Vec<Layer> {
     std::iter::once(Layer::yes(LayerName::Attachment, UNUSED)).chain(unfit).chain(behind).collect()
 }
 
-/// What the status of an object holds against it, whether it is used or not.
+/// The fault in an object's own status, whether or not it is used.
 fn own_fault(facts: &Facts<'_>, object: &AnyObject) -> Option<Finding> {
     let AnyObject::Backend(backend) = object else { return None };
     let status = backend_status(&facts.outcome.resources, &facts.outcome.config, backend);
@@ -88,7 +88,7 @@ fn in_words(facts: &Facts<'_>, told: &Users, untold: usize) -> String {
     format!("used by {}", list(named.chain(others), "and"))
 }
 
-/// What is wrong with the references of `users` to `subject`, or with itself.
+/// The findings on `subject` itself and on the references to it from `users`.
 fn complaints(facts: &Facts<'_>, users: &Users, wanted: ObjectKind, subject: &Subject) -> Vec<Finding> {
     let key = ObjectKey::new(&subject.namespace, &subject.name);
     let mut found: Vec<Finding> = Vec::new();
@@ -111,7 +111,7 @@ fn complaints(facts: &Facts<'_>, users: &Users, wanted: ObjectKind, subject: &Su
     found
 }
 
-/// Whom the certificate of an object is for, and until when.
+/// Describes the object's certificate: its names and expiry.
 fn certificate(object: &AnyObject, now: Option<Timestamp>) -> Option<String> {
     let pem = match object {
         AnyObject::Secret(secret) => secret.value("tls.crt").or_else(|| secret.value("ca.crt"))?.to_vec(),

@@ -1,4 +1,5 @@
-//! A policy, or an object of an extension server: what it is attached to, what is closed because of it, and what has no effect.
+//! Explains a policy or extension resource: what it is attached to, what fails closed because of it, and what has no
+//! effect.
 
 use super::{extension, target};
 use crate::api::gateway_api::references::ParentReference;
@@ -20,7 +21,7 @@ use crate::ir::patch::Patched;
 use crate::similar::similar;
 use crate::xds::table::ResourceType;
 
-/// The layers of `object`, and where it stands.
+/// The first place that `object` is attached to, and its layers.
 pub(in crate::explain) fn layers(facts: &Facts<'_>, object: &Written) -> (String, Vec<Layer>) {
     let subject = facts.subject_of(Kind::Written(object.id.kind), &object.id.key);
     let places = Places { resources: &facts.outcome.resources, translation: &facts.outcome.translation };
@@ -40,7 +41,7 @@ pub(in crate::explain) fn layers(facts: &Facts<'_>, object: &Written) -> (String
         let behind = LayerName::ALL.into_iter().skip(1).map(|name| Layer::unknown(name, "nothing came of it"));
         return (String::new(), std::iter::once(attachment).chain(behind).collect());
     }
-    // Whether what stands behind a route is well is the route's own matter.
+    // Backend health is reported on the route, not on the policy.
     let provenance = provenance::of_policy(facts, object);
     let layers = vec![
         Layer::yes(LayerName::Attachment, list(&places, "and")),
@@ -52,7 +53,7 @@ pub(in crate::explain) fn layers(facts: &Facts<'_>, object: &Written) -> (String
     (places.into_iter().next().unwrap_or_default(), layers)
 }
 
-/// What came of it.
+/// The IR layer of a policy or extension resource.
 fn became(facts: &Facts<'_>, object: &Written) -> Layer {
     let subject = || facts.subject_of(Kind::Written(object.id.kind), &object.id.key);
     if let Some(layer) = refused(facts, object) {
@@ -90,7 +91,7 @@ fn became(facts: &Facts<'_>, object: &Written) -> Layer {
     }
 }
 
-/// Whether the patches of a policy are in what its fleet is served.
+/// Whether a policy's patches are applied to its fleet's configuration.
 fn patched(facts: &Facts<'_>, policy: &Written) -> Option<Layer> {
     let Patched { name: _, namespace: _, fault } = facts.outcome.patched().find(|it| it.is_of(&policy.id))?;
     let Some(fault) = fault else { return Some(Layer::yes(LayerName::Snapshot, "all its patches are applied")) };
@@ -103,7 +104,7 @@ fn patched(facts: &Facts<'_>, policy: &Written) -> Option<Layer> {
     Some(Layer::no(LayerName::Snapshot, words, vec![finding]))
 }
 
-/// The resource that a patch was probably meant for, where proxies are served none of the name it says.
+/// A fix that suggests a similar resource name, if no served resource has the name in the patch.
 fn resource_meant(facts: &Facts<'_>, subject: &Subject, policy: &Written, fault: &Diagnostic) -> Option<Fix> {
     let (manifest, path) = (policy.manifest(), fault.path.to_string());
     let patch = path.strip_suffix(".name").filter(|_| fault.reason == "ResourceNotFound")?;
@@ -138,12 +139,12 @@ fn refused(facts: &Facts<'_>, policy: &Written) -> Option<Layer> {
     })
 }
 
-/// What a fault of a policy is called.
+/// The catalogue entry for a policy's fault.
 fn unfit(fault: &Diagnostic) -> catalogue::Definition {
     if fault.is_open() { catalogue::NOT_ASKED } else { catalogue::POLICY_UNFIT }
 }
 
-/// What mends a fault of `policy`.
+/// The fixes for a fault of `policy`.
 fn fixes(facts: &Facts<'_>, subject: &Subject, policy: &Written, fault: &Diagnostic) -> Vec<Fix> {
     match fault.reason {
         reason::CONFLICTED => {

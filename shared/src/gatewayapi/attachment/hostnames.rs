@@ -1,25 +1,25 @@
-//! Which names a route serves on a listener: what both have in common and no closer listener has to itself.
+//! Hostname intersection: the hostnames a route and a listener share, minus those claimed by a more specific listener.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::gatewayapi::fleets::fleet::{ListenerContext, Neighbour};
 
-/// Stands for every name.
+/// The wildcard that matches every hostname.
 pub const ANY: &str = "*";
 
-/// What a route and a listener have in common.
+/// The intersection of a route's and a listener's hostnames.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Common {
-    /// The names the route serves there, in order.
+    /// The hostnames the route serves on the listener, sorted.
     pub names: Vec<String>,
-    /// The IR name of a listener that has names to itself which they would have in common, too.
+    /// The IR name of a more specific listener that claims hostnames which would otherwise be in the intersection.
     pub left_to: Option<Arc<str>>,
 }
 
-/// What a route with `route` hostnames serves on the listener at `index` of `listeners`. Of all listeners of a port, those
-/// of `neighbours` included, the one with the closest hostname has a name to itself, whether the route is attached there
-/// or not (the Gateway API's listener isolation). So a name is served once on a port.
+/// The hostnames that a route with `route` hostnames serves on the listener at `index` of `listeners`. Among all
+/// listeners on a port, including `neighbours`, a hostname belongs to the most specific match, whether or not the route
+/// is attached to it (the Gateway API's listener isolation). So each hostname is served once per port.
 #[must_use]
 pub fn in_common(route: &[String], listeners: &[ListenerContext], index: usize, neighbours: &[Neighbour]) -> Common {
     let Some(own) = listeners.get(index) else { return Common::default() };
@@ -34,12 +34,12 @@ pub fn in_common(route: &[String], listeners: &[ListenerContext], index: usize, 
             Some(own_name) => names.extend(narrower(own_name, wanted)),
         }
     }
-    // Whoever adds a listener that doesn't serve takes no name from the others.
+    // A listener of another parent claims no hostnames unless it is ready.
     let counts = |it: &ListenerContext| it.ready || it.parent == own.parent;
     let beside = listeners.iter().enumerate().filter(|(other, it)| *other != index && counts(it));
     let beside = beside.filter_map(|(_, other)| Some((other.listener.port, hostname(other)?, &other.ir_name)));
     let neighbours = neighbours.iter().map(|it| (it.port, it.hostname.as_str(), &it.ir_name));
-    // Listeners with the same hostname are in conflict, which is told of them: neither is closer.
+    // Listeners with the same hostname conflict, which their status reports: neither is more specific.
     let others = beside.chain(neighbours).filter(|(_, hostname, _)| Some(*hostname) != own_name);
     let mut left_to = None;
     for (port, closer, ir_name) in others {
@@ -54,7 +54,7 @@ pub fn in_common(route: &[String], listeners: &[ListenerContext], index: usize, 
     Common { names: names.into_iter().map(str::to_owned).collect(), left_to }
 }
 
-/// The listener's hostname; none means every name.
+/// The listener's hostname; `None` matches every hostname.
 fn hostname(listener: &ListenerContext) -> Option<&str> {
     listener.listener.hostname.as_deref().filter(|name| !name.is_empty())
 }
@@ -70,7 +70,7 @@ fn narrower<'n>(a: &'n str, b: &'n str) -> Option<&'n str> {
     }
 }
 
-/// Whether every name that `narrow` stands for is one of `wide`.
+/// Whether `wide` matches every hostname that `narrow` matches.
 fn covers(wide: &str, narrow: &str) -> bool {
     wide == narrow || includes(wide, narrow)
 }

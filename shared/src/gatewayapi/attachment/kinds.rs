@@ -1,4 +1,4 @@
-//! Which kinds of route a listener takes.
+//! The route kinds a listener allows.
 
 use crate::api::gateway_api::gateway::listener::{Listener, ProtocolType};
 use crate::api::gateway_api::gateway::tls::TlsModeType;
@@ -22,7 +22,7 @@ pub fn served(listener: &Listener) -> Option<&'static [&'static str]> {
     }
 }
 
-/// Whether the listener takes routes of `kind`; a kind without group is one of the Gateway API's own.
+/// Whether the listener allows routes of `kind`. An empty group means the Gateway API group.
 #[must_use]
 pub fn takes(listener: &ListenerContext, kind: RouteKind) -> bool {
     listener
@@ -31,7 +31,7 @@ pub fn takes(listener: &ListenerContext, kind: RouteKind) -> bool {
         .any(|taken| taken.kind == kind.kind() && (taken.group.is_empty() || taken.group == ROUTE_GROUP))
 }
 
-/// The kinds the listener takes, for people.
+/// The names of the kinds the listener allows, for messages.
 #[must_use]
 pub fn names(listener: &ListenerContext) -> Vec<String> {
     listener.supported_kinds.iter().map(|taken| taken.kind.clone()).collect()

@@ -1,4 +1,4 @@
-//! Layer 1: which Gateways and listeners a route meets, and why not the others.
+//! Layer 1: which Gateways and listeners a route attaches to, and why it doesn't attach to the others.
 
 pub mod hostnames;
 pub mod kinds;

@@ -1,10 +1,10 @@
-//! Which namespaces' routes a listener takes (`allowedRoutes.namespaces`), and whose ListenerSets a Gateway.
+//! The namespaces from which a listener allows routes (`allowedRoutes.namespaces`) and a Gateway allows ListenerSets.
 
 use crate::api::kubernetes::label_selector::LabelSelector;
 use crate::gatewayapi::engine::view::View;
 use crate::gatewayapi::fleets::fleet::AllowedNamespaces;
 
-/// Whether an object in `own` takes those of `namespace`. Labels are looked up only for a selector.
+/// Whether a parent in namespace `own` allows objects from `namespace`. Labels are looked up only for a selector.
 #[must_use]
 pub fn takes(view: &View<'_>, allowed: &AllowedNamespaces, own: &str, namespace: &str) -> bool {
     let labels = match allowed {
@@ -14,7 +14,7 @@ pub fn takes(view: &View<'_>, allowed: &AllowedNamespaces, own: &str, namespace:
     allowed.allow(own, namespace, labels)
 }
 
-/// What the listener takes, as `allowedRoutes.namespaces` says it.
+/// The `allowedRoutes.namespaces` setting as text.
 #[must_use]
 pub fn words(allowed: &AllowedNamespaces) -> String {
     match allowed {
@@ -25,7 +25,7 @@ pub fn words(allowed: &AllowedNamespaces) -> String {
     }
 }
 
-/// A selector as `kubectl get -l` takes it.
+/// A selector in `kubectl get -l` syntax.
 fn selector_words(LabelSelector { match_labels, match_expressions }: &LabelSelector) -> String {
     let labels = match_labels.iter().map(|(key, value)| format!("{key}={value}"));
     let expressions = match_expressions.iter().map(|requirement| {

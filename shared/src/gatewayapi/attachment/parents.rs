@@ -1,4 +1,4 @@
-//! From a parentRef to the Gateway or ListenerSet it names, and to a decision about each of its listeners.
+//! Resolves a parentRef to its Gateway or ListenerSet, and decides attachment for each of its listeners.
 
 use std::sync::Arc;
 
@@ -17,14 +17,15 @@ pub struct Meeting<'r> {
     pub kind: RouteKind,
     /// Its namespace.
     pub namespace: &'r str,
-    /// Its hostnames; none means those of the listener.
+    /// Its hostnames; if empty, the listener's hostname applies.
     pub hostnames: &'r [String],
     /// How many rules it has.
     pub rules: usize,
 }
 
 impl Meeting<'_> {
-    /// Whether the route has as many rules as its kind can: those of TCP and UDP have nothing to choose a rule by.
+    /// Whether the number of rules is valid for the kind. TCP and UDP routes have no matches, so they need exactly one
+    /// rule.
     #[must_use]
     pub const fn has_the_rules_of_its_kind(&self) -> bool {
         match self.kind {
@@ -34,7 +35,7 @@ impl Meeting<'_> {
     }
 }
 
-/// Where a parentRef leads. Attached listeners come without IR routes and policies: the rules are made afterwards.
+/// Resolves a parentRef. Attached listeners have no IR routes or policies yet: the rules are translated afterwards.
 #[must_use]
 pub fn parent_outcome(view: &View<'_>, meeting: Meeting<'_>, reference: &ParentReference) -> ParentOutcome {
     let Some(parent) = Parent::named(reference, meeting.namespace) else { return ParentOutcome::ForeignKind };
@@ -81,7 +82,7 @@ fn listener_decisions(
         clusters: Vec::new(),
     };
     let mut decisions: Vec<_> = listeners.map(decide).collect();
-    // They are kept as long as the route is.
+    // The decisions are cached for the lifetime of the route.
     decisions.shrink_to_fit();
     decisions
 }

@@ -1,9 +1,10 @@
-//! What is spoken to a backend: what its referrer speaks, and if that is HTTP, which HTTP the backend wants.
+//! The upstream protocol of a backend: the referrer's protocol or, if that is HTTP, the HTTP version the backend
+//! declares.
 
 use crate::ir::destination::AppProtocol;
 
-/// What is spoken by somebody who `speaks` this to a backend that names these application protocols, and whether it must
-/// be HTTP/1.1 (WebSockets).
+/// The upstream protocol, given the referrer's protocol (`speaks`) and the backend's application protocols (`names`),
+/// and whether HTTP/1.1 must be forced (WebSockets).
 #[must_use]
 pub fn spoken<'p>(speaks: AppProtocol, names: impl IntoIterator<Item = &'p str>) -> (AppProtocol, bool) {
     if speaks != AppProtocol::Http {
@@ -21,7 +22,7 @@ pub fn spoken<'p>(speaks: AppProtocol, names: impl IntoIterator<Item = &'p str>)
             }
             _ => AppProtocol::Http,
         };
-        // Once it is HTTP/2, what follows changes nothing about that.
+        // The first HTTP/2 protocol wins; later entries don't change it.
         if protocol == AppProtocol::Http {
             protocol = next;
         }

@@ -1,4 +1,4 @@
-//! A Backend as a backend: endpoints by address, name or socket, or found at run time.
+//! Translates a Backend resource: IP, FQDN or Unix socket endpoints, or a dynamic resolver.
 
 use std::sync::Arc;
 
@@ -11,10 +11,10 @@ use crate::gatewayapi::metadata::resource_metadata;
 use crate::gatewayapi::routes::rules::outcome::reason;
 use crate::ir::destination::{DestinationAddressType, DestinationEndpoint, DestinationSetting};
 
-/// The setting of `referrer` for a Backend that is valid ([`super::validity`]).
+/// The destination setting of a valid Backend ([`super::validity`]) for `referrer`.
 ///
 /// # Errors
-/// Names are mixed with addresses.
+/// FQDNs are mixed with IP addresses or sockets.
 pub fn setting(referrer: &Referrer<'_>, backend: &Arc<Backend>) -> Result<DestinationSetting, RouteFault> {
     let (protocol, force_http1_upstream) =
         app_protocol::spoken(referrer.speaks, backend.spec.app_protocols.iter().map(AppProtocolType::as_str));
@@ -23,7 +23,7 @@ pub fn setting(referrer: &Referrer<'_>, backend: &Arc<Backend>) -> Result<Destin
         return Ok(DestinationSetting { is_dynamic_resolver: true, ..bare });
     }
     let (kinds, endpoints): (Vec<_>, Vec<_>) = backend.spec.endpoints.iter().filter_map(endpoint).unzip();
-    // Addresses and sockets get on with each other; names don't get on with either.
+    // IP addresses and Unix sockets can be mixed; FQDNs can't be mixed with either.
     let mixture = if kinds.contains(&DestinationAddressType::Fqdn) {
         DestinationAddressType::Mixed
     } else {
@@ -44,10 +44,10 @@ pub fn setting(referrer: &Referrer<'_>, backend: &Arc<Backend>) -> Result<Destin
     })
 }
 
-/// The field of `spec` that is set and has no effect, by its path below it. A test holds that all others have one.
+/// The path below `spec` of a field that is set but has no effect. A test checks that all other fields have an effect.
 #[must_use]
 pub fn without_effect(spec: &BackendSpec) -> Option<&'static str> {
-    // Fingerprints are taken of clients.
+    // TLS fingerprints apply only to downstream clients.
     let fingerprints = spec.tls.as_ref().is_some_and(|tls| !tls.fingerprints.is_empty());
     fingerprints.then_some("tls.fingerprints")
 }

@@ -1,4 +1,4 @@
-//! The certificate proxies show to backends: the Gateway's, the EnvoyProxy's, or a Backend's own.
+//! The client certificate that proxies present to backends: the Gateway's, the EnvoyProxy's, or a Backend's own.
 
 use std::sync::Arc;
 
@@ -20,8 +20,8 @@ use crate::ir::form::bytes::{Bytes, PrivateBytes};
 use crate::ir::tls::{TlsCertificate, TlsConfig};
 use crate::names::PROXY_SECRET;
 
-/// Why the certificate that an EnvoyProxy names for all backends can't be shown, in words that follow its name. Backends
-/// spoken to by TLS can't be reached then, and nothing else is worse.
+/// Why an EnvoyProxy's backend client certificate can't be used, worded to follow the EnvoyProxy's name. This makes TLS
+/// backends unreachable and affects nothing else.
 #[must_use]
 pub fn fault_of_proxy<'a>(
     proxy: &EnvoyProxy,
@@ -34,10 +34,11 @@ pub fn fault_of_proxy<'a>(
     Some(Diagnostic::new(path, INVALID_PARAMETERS, fault))
 }
 
-/// What all backends of a Gateway have in common: `Gateway.spec.tls.backend`, or else `EnvoyProxy.spec.backendTLS`.
+/// The TLS settings shared by all backends of a Gateway: `Gateway.spec.tls.backend`, or else
+/// `EnvoyProxy.spec.backendTLS`.
 ///
 /// # Errors
-/// The EnvoyProxy's certificate isn't there. (That of a Gateway is reported by the Gateway itself.)
+/// The EnvoyProxy's certificate is missing. (A missing Gateway certificate is reported on the Gateway.)
 pub fn of_gateway(view: &View<'_>, referrer: &Referrer<'_>) -> Result<TlsConfig, String> {
     let of_gateway = referrer.gateway.and_then(|gateway| Some((gateway, gateway.spec.tls.as_ref()?.backend.as_ref()?)));
     if let Some((gateway, backend)) = of_gateway {
@@ -82,15 +83,15 @@ pub fn of_gateway(view: &View<'_>, referrer: &Referrer<'_>) -> Result<TlsConfig,
     })
 }
 
-/// The names of protocols. None at all is an answer as well: ALPN is off then.
+/// The ALPN protocol names. An empty list is meaningful: it disables ALPN.
 pub(super) fn names(protocols: &[AlpnProtocol]) -> Vec<String> {
     protocols.iter().map(|protocol| protocol.as_str().to_owned()).collect()
 }
 
-/// The certificate that the object `owner` (a Backend or an EnvoyProxy) refers to, in its own namespace.
+/// The certificate that `owner` (a Backend or an EnvoyProxy) refers to, in its own namespace.
 ///
 /// # Errors
-/// It is elsewhere, or isn't there.
+/// The Secret is in another namespace, or is missing.
 pub fn of_backend(
     view: &View<'_>,
     owner: &ObjectKey,
@@ -99,7 +100,7 @@ pub fn of_backend(
     referenced(owner, reference, view.config(), |key| view.secret(key))
 }
 
-/// The certificate that proxies show the control plane, if it is there.
+/// The client certificate that proxies present to the control plane, if it exists.
 pub fn of_proxies(view: &View<'_>) -> Option<TlsCertificate> {
     let key = ObjectKey::new(&view.config().controller_namespace, PROXY_SECRET);
     certificate(&key, view.secret(&key), view.config()).ok()

@@ -13,7 +13,7 @@ use crate::gatewayapi::routes::rules::outcome::reason;
 use crate::ir::destination::{DestinationAddressType, DestinationEndpoint};
 use crate::resources::ServiceOwner;
 
-/// How the EndpointSlices know a port of a Service.
+/// Identifies a Service port in EndpointSlices.
 #[derive(Clone, Copy, Debug)]
 pub struct PortName<'p> {
     /// Its name; a port without one is named "".
@@ -22,10 +22,11 @@ pub struct PortName<'p> {
     pub transport: &'p str,
 }
 
-/// The endpoints behind `port` of a Service or ServiceImport (`kind`), and the kind of their addresses.
+/// The endpoints behind `port` of a Service or ServiceImport (`kind`), and their address type.
 ///
 /// # Errors
-/// There are none, they are partly names and partly addresses, or one is neither. The path begins at the backendRef.
+/// There are no endpoints, FQDNs and IP addresses are mixed, or an address is invalid. The path is relative to the
+/// backendRef.
 pub fn endpoints(
     view: &View<'_>,
     owner: ServiceOwner,
@@ -55,7 +56,7 @@ pub fn endpoints(
     Ok((endpoints, address_type))
 }
 
-/// The kind of address that all endpoints have, or what a mixture counts as; none where there are no endpoints.
+/// The address type shared by all endpoints, or `mixture` if they differ; `None` if there are no endpoints.
 #[must_use]
 pub fn common_address_type(
     kinds: impl IntoIterator<Item = DestinationAddressType>,
@@ -75,7 +76,8 @@ fn address_type(slice: &EndpointSlice) -> DestinationAddressType {
     }
 }
 
-/// What is wrong with an address of a slice. A cluster stores none that is, and Envoy takes no endpoints beside one.
+/// The first invalid address in a slice. The API server never stores one, and one would make Envoy reject all the
+/// endpoints.
 fn address_fault(slice: &EndpointSlice) -> Option<RouteFault> {
     if address_type(slice) == DestinationAddressType::Fqdn {
         return None;
@@ -115,7 +117,7 @@ fn of_endpoint(endpoint: &Endpoint, port: u32) -> impl Iterator<Item = Destinati
     })
 }
 
-/// Whether an endpoint gets nothing new. Where it isn't known whether it serves or terminates, it is as ready as it says.
+/// Whether an endpoint gets no new traffic. Falls back to `ready` if `serving` or `terminating` is unset.
 fn is_draining(conditions: &EndpointConditions) -> bool {
     match (conditions.serving, conditions.terminating) {
         (Some(serving), Some(terminating)) => terminating || !serving,

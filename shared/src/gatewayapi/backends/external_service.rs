@@ -1,4 +1,4 @@
-//! The backends of a service that proxies ask while they handle a request: authorization, processing, keys, sign-on.
+//! The backends of an external service that proxies call while handling a request: ext_authz, ext_proc, JWKS, OIDC.
 
 use std::sync::Arc;
 
@@ -11,11 +11,11 @@ use crate::gatewayapi::routes::rules::outcome::reason;
 use crate::ir::destination::{DestinationSetting, RouteDestination};
 use crate::ir::metadata::ResourceMetadata;
 
-/// The destination `name` that the `backendRefs` of a policy lead to; `owner` is the policy.
+/// Resolves a policy's `backendRefs` to the destination `name`; `owner` is the policy.
 ///
 /// # Errors
-/// The first reference that can't be used, or none at all: half a service would be a service that answers wrongly. The path
-/// begins at what holds the `backendRefs`.
+/// There are no references, or one can't be used (the first is reported): a partial service would give wrong answers.
+/// The path is relative to the parent of `backendRefs`.
 pub fn destination(
     view: &View<'_>,
     referrer: &Referrer<'_>,

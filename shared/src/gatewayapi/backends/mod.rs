@@ -1,4 +1,4 @@
-//! From a reference to a destination setting, whoever refers: what is behind it, and why it can't be used where it can't.
+//! Resolves a backend reference, from any kind of referrer, to a destination setting or to the reason it can't be used.
 
 pub mod app_protocol;
 pub mod backend;
@@ -20,11 +20,11 @@ use references::BackendKind;
 pub use referrer::Referrer;
 pub use target::Target;
 
-/// The setting for what `target` leads to, without name, weight and filters. A reference with weight 0 is checked, and what
-/// is behind it isn't looked at: there is no setting then.
+/// The destination setting for `target`, without name, weight and filters. A reference with weight 0 is only validated,
+/// and yields `None`.
 ///
 /// # Errors
-/// Why it can't be used. The path begins at the reference.
+/// The reference can't be used. The path is relative to the reference.
 pub fn resolve(
     view: &View<'_>,
     referrer: &Referrer<'_>,

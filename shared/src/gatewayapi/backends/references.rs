@@ -1,4 +1,4 @@
-//! Whether a reference leads to something that can be a backend: group, kind, ReferenceGrant, port, object.
+//! Validates a backend reference: group, kind, ReferenceGrant, port, and that the object exists.
 
 use std::sync::Arc;
 
@@ -18,23 +18,23 @@ use crate::gatewayapi::engine::view::View;
 use crate::gatewayapi::reference_grants::{ReferenceTo, permitted};
 use crate::gatewayapi::routes::rules::outcome::reason;
 
-/// What a reference leads to, with the port it asks for.
+/// The object a reference resolves to, with the referenced port.
 #[derive(Clone, Copy, Debug)]
 pub enum BackendKind<'a> {
-    /// A Service and one of its ports, of the referrer's transport.
+    /// A Service and one of its ports, with the referrer's transport protocol.
     Service(&'a Arc<Service>, &'a ServicePort),
-    /// A ServiceImport and one of its ports, of the referrer's transport.
+    /// A ServiceImport and one of its ports, with the referrer's transport protocol.
     ServiceImport(&'a Arc<ServiceImport>, &'a ServiceImportPort),
-    /// A Backend, which has its ports itself.
+    /// A Backend, which defines its own ports.
     Backend(&'a Arc<Backend>),
-    /// Something that an extension server makes a cluster of.
+    /// A custom backend, whose cluster is built by an extension server.
     Extension(&'a Arc<Written>),
 }
 
-/// The object behind a reference.
+/// The object a reference resolves to.
 ///
 /// # Errors
-/// The first check that fails, in Envoy Gateway's order. The path begins at the reference.
+/// The first check that fails, in Envoy Gateway's order. The path is relative to the reference.
 pub fn find<'a>(view: &View<'a>, referrer: &Referrer<'_>, target: &Target<'_>) -> Result<BackendKind<'a>, RouteFault> {
     let kind = kind(target);
     let group = target.group.unwrap_or_default();
@@ -142,7 +142,7 @@ fn service_import<'a>(
     }
 }
 
-/// A protocol that isn't said is TCP.
+/// The protocol defaults to TCP.
 fn is_of(transport: &str, protocol: Option<&str>) -> bool {
     protocol.filter(|protocol| !protocol.is_empty()).unwrap_or("TCP") == transport
 }
@@ -174,7 +174,7 @@ fn backend<'a>(view: &View<'a>, referrer: &Referrer<'_>, key: &ObjectKey) -> Res
     }
 }
 
-/// Why a Backend that is right can't be used by this referrer.
+/// Why this referrer can't use an otherwise valid Backend.
 fn unfit_for(referrer: &Referrer<'_>, backend: &Backend) -> Option<Diagnostic> {
     let (path, reason, message) = if referrer.is_route() {
         let index = backend.spec.endpoints.iter().position(|endpoint| endpoint.unix.is_some())?;

@@ -1,4 +1,4 @@
-//! Who refers to a backend: a route, a policy, or an EnvoyProxy, and for which Gateway.
+//! The object that refers to a backend (a route, a policy or an EnvoyProxy), and the Gateway it is translated for.
 
 use crate::api::envoy_proxy::{EnvoyProxy, RoutingType};
 use crate::api::gateway_api::gateway::Gateway;
@@ -8,25 +8,25 @@ use crate::gatewayapi::attachment::kinds::ROUTE_GROUP;
 use crate::gatewayapi::reference_grants::ReferenceFrom;
 use crate::ir::destination::AppProtocol;
 
-/// Who refers to a backend.
+/// The object that refers to a backend.
 #[derive(Clone, Copy, Debug)]
 pub struct Referrer<'r> {
-    /// Its group, kind and namespace, as ReferenceGrants know it.
+    /// Its group, kind and namespace, as matched against ReferenceGrants.
     pub from: ReferenceFrom<'r>,
     /// Its name.
     pub name: &'r str,
-    /// What it speaks to the backend. Only what speaks HTTP lets the backend say which HTTP.
+    /// Its upstream protocol. Only with HTTP can the backend choose the HTTP version.
     pub speaks: AppProtocol,
-    /// The Gateway it is for; none where only faults are wanted.
+    /// The Gateway it is translated for; `None` when only faults are needed.
     pub gateway: Option<&'r Gateway>,
     /// The effective EnvoyProxy of that Gateway.
     pub envoy_proxy: Option<&'r EnvoyProxy>,
-    /// What a policy says about how backends are reached; none leaves it to the EnvoyProxy.
+    /// The routing type set by a policy; `None` falls back to the EnvoyProxy's.
     pub routing_type: Option<RoutingType>,
 }
 
 impl Referrer<'_> {
-    /// The referrer itself, as statuses of policies about the backend name it.
+    /// A reference to the referrer, as used in the status of policies that target the backend.
     #[must_use]
     pub fn reference(&self) -> ParentReference {
         let ReferenceFrom { group, kind, namespace } = self.from;
@@ -39,13 +39,14 @@ impl Referrer<'_> {
         }
     }
 
-    /// Whether it is a route: requests have a host then, by which a backend can be found.
+    /// Whether it is a route. Only then is there a request host to resolve a backend from.
     #[must_use]
     pub fn is_route(&self) -> bool {
         self.from.group == ROUTE_GROUP
     }
 
-    /// Whether it takes a ReferenceGrant to leave its namespace. Who may write an EnvoyProxy runs the proxies themselves.
+    /// Whether cross-namespace references need a ReferenceGrant. An EnvoyProxy is exempt: its author already controls
+    /// the proxies.
     #[must_use]
     pub fn needs_grant(&self) -> bool {
         self.from.kind != EnvoyProxy::KIND

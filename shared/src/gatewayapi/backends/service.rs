@@ -1,4 +1,4 @@
-//! A Service as a backend: by its endpoints, or by its ClusterIP where the EnvoyProxy says so.
+//! Translates a Service backend: to its endpoints, or to its ClusterIP with `routingType: Service`.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::resources::ServiceOwner;
 /// The annotation that asks for topology-aware routing.
 const TOPOLOGY_MODE: &str = "service.kubernetes.io/topology-mode";
 
-/// The setting for one port of a Service. Without an address of its own its endpoints are used in any case.
+/// The destination setting for one port of a Service. A Service without a ClusterIP always uses its endpoints.
 ///
 /// # Errors
 /// There are no endpoints, or they can't be used together.
@@ -50,12 +50,12 @@ pub fn setting(
     })
 }
 
-/// The one endpoint that stands for all: the address of the Service.
+/// The single endpoint for a Service's ClusterIP.
 pub(super) fn cluster_ip_endpoint(address: &str, port: i32) -> DestinationEndpoint {
     DestinationEndpoint::at(address, u32::try_from(port).unwrap_or(0))
 }
 
-/// The IP family of a Service, as far as it says one.
+/// The IP family of a Service, if it specifies one.
 fn ip_family(service: &Service) -> Option<IpFamily> {
     if service.spec.ip_family_policy.as_deref() == Some("RequireDualStack") {
         return Some(IpFamily::DualStack);
@@ -71,7 +71,7 @@ fn ip_family(service: &Service) -> Option<IpFamily> {
     }
 }
 
-/// How far a Service's traffic stays in the zone. The thresholds are those that Kubernetes itself has.
+/// The zone-aware routing settings of a Service. The thresholds are the same as in Kubernetes.
 fn prefer_local(service: &Service) -> Option<PreferLocalZone> {
     let automatic = || matches!(service.metadata.annotations.get(TOPOLOGY_MODE), Some("Auto" | "auto"));
     let endpoints = if service.spec.traffic_distribution.is_some() {

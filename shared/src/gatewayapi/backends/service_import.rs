@@ -1,4 +1,4 @@
-//! A ServiceImport as a backend: by its endpoints, or by its addresses where the EnvoyProxy says so.
+//! Translates a ServiceImport backend: to its endpoints, or to its IPs with `routingType: Service`.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::gatewayapi::metadata::resource_metadata;
 use crate::ir::destination::DestinationSetting;
 use crate::resources::ServiceOwner;
 
-/// The setting for one port of a ServiceImport. Without addresses of its own its endpoints are used in any case.
+/// The destination setting for one port of a ServiceImport. One without IPs always uses its endpoints.
 ///
 /// # Errors
 /// There are no endpoints, or they can't be used together.
@@ -25,7 +25,7 @@ pub fn setting(
     port: &ServiceImportPort,
 ) -> Result<DestinationSetting, RouteFault> {
     let (protocol, force_http1_upstream) = app_protocol::spoken(referrer.speaks, port.app_protocol.as_deref());
-    // Its definition lets any text pass for an address.
+    // The CRD doesn't validate that these are IP addresses.
     let mut addresses = import.spec.ips.iter().filter(|text| text.parse::<IpAddr>().is_ok()).peekable();
     let (endpoints, address_type) = if referrer.routes_to_services() && addresses.peek().is_some() {
         (addresses.map(|address| cluster_ip_endpoint(address, port.port)).collect(), None)

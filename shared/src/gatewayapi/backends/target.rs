@@ -1,24 +1,24 @@
-//! A reference to a backend as its author wrote it, whatever it is a part of.
+//! A common form for the different types of backend reference.
 
 use crate::api::backend::cluster_settings::EnvoyBackendRef;
 use crate::api::gateway_api::http_route::HttpBackendRef;
 use crate::api::gateway_api::http_route_rule_filter::HttpRouteRuleFilter;
 use crate::api::gateway_api::references::{BackendObjectReference, BackendRef};
 
-/// A backendRef, wherever it stands.
+/// A backendRef, from any kind of object.
 #[derive(Clone, Copy, Debug)]
 pub struct Target<'t> {
-    /// API group; none is the core group.
+    /// API group; defaults to the core group.
     pub group: Option<&'t str>,
-    /// Kind; none is Service.
+    /// Kind; defaults to Service.
     pub kind: Option<&'t str>,
     /// Name.
     pub name: &'t str,
-    /// Namespace; none is the referrer's.
+    /// Namespace; defaults to the referrer's.
     pub namespace: Option<&'t str>,
     /// Port.
     pub port: Option<i32>,
-    /// Share of the traffic; 1 if not said.
+    /// Share of the traffic; defaults to 1.
     pub weight: Option<i32>,
     /// Filters of this reference alone.
     pub filters: &'t [HttpRouteRuleFilter],

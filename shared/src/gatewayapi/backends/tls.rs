@@ -1,7 +1,7 @@
-//! TLS towards a backend: what its certificates are checked with, and what the proxy shows.
+//! Upstream TLS: how a backend's certificate is validated, and which client certificate the proxy presents.
 //!
-//! A BackendTLSPolicy says whom the certificate has to be for; a Backend says so itself, and more. Where both do, the policy's word
-//! counts. How TLS is spoken is said by the Backend, or else by the Gateway or its EnvoyProxy for all backends.
+//! Both a BackendTLSPolicy and a Backend can configure validation; if both do, the policy takes precedence. TLS
+//! parameters come from the Backend, or else from the settings for all backends in the Gateway or its EnvoyProxy.
 
 use crate::api::backend::Backend;
 use crate::api::backend::tls::{BackendTlsSettings, TlsVersion, WellKnownCaCertificatesType};
@@ -20,10 +20,11 @@ use crate::gatewayapi::secrets::upstream_ca;
 use crate::gatewayapi::tls_parameters;
 use crate::ir::tls::{TlsConfig, TlsUpstreamConfig};
 
-/// TLS for what a reference leads to; none where nobody asks for it. `port` is that of the reference.
+/// The upstream TLS config for a resolved reference; `None` if TLS isn't configured. `port` is the reference's port.
 ///
 /// # Errors
-/// What is asked for can't be done, so nothing may be sent there. The path begins at the backendRef.
+/// The configured TLS can't be set up, so no traffic may be sent to the backend. The path is relative to the
+/// backendRef.
 pub fn tls(
     view: &View<'_>,
     referrer: &Referrer<'_>,
@@ -37,7 +38,7 @@ pub fn tls(
     };
     let own = backend.and_then(|backend| Some((backend.key(), backend.spec.tls.as_ref()?)));
     let own_validation = match &own {
-        // What the policy says takes the place of this, so what it refers to needn't be there.
+        // A policy overrides the Backend's CA, so the Backend's CA references needn't resolve.
         Some((key, settings)) => Some(validation(view, key, settings, of_policy.is_some())?),
         None => None,
     };
@@ -56,7 +57,7 @@ pub fn tls(
     Ok(Some(TlsUpstreamConfig { tls: TlsConfig { ca_certificate, min_version, max_version, ..client }, ..validation }))
 }
 
-/// What the policy on the backend asks for.
+/// The validation settings of the BackendTLSPolicy that targets the backend.
 fn of_policy(
     view: &View<'_>,
     referrer: &Referrer<'_>,
@@ -67,7 +68,7 @@ fn of_policy(
         BackendKind::Service(service, port) => (TargetKind::Service, service.key(), port.name.as_deref()),
         BackendKind::ServiceImport(import, port) => (TargetKind::ServiceImport, import.key(), port.name.as_deref()),
         BackendKind::Backend(backend) => (TargetKind::Backend, backend.key(), None),
-        // Whoever makes the cluster says how it is spoken to.
+        // The extension server that builds the cluster also configures its TLS.
         BackendKind::Extension(_) => return Ok(None),
     };
     let target = Target { kind, key: &key, port_name, port };
@@ -78,10 +79,10 @@ fn of_policy(
     })
 }
 
-/// What is checked when a Backend and a policy on it both say something.
+/// Combines the validation settings of a Backend and of a policy that targets it.
 fn both(own: Option<TlsUpstreamConfig>, of_policy: Option<TlsUpstreamConfig>) -> Option<TlsUpstreamConfig> {
     match (own, of_policy) {
-        // As for Envoy Gateway, who writes the Backend may still leave its certificate unchecked.
+        // As in Envoy Gateway, the Backend's `insecureSkipVerify` still applies.
         (Some(own), Some(policy)) => {
             Some(TlsUpstreamConfig { insecure_skip_verify: own.insecure_skip_verify, ..policy })
         }
@@ -96,7 +97,7 @@ fn fault(key: &ObjectKey, field: &'static str, words: &str) -> RouteFault {
     made.lies_in(Backend::KIND, key, FieldPath::field(field).within("tls").within("spec"))
 }
 
-/// How a Backend wants its certificate to be checked.
+/// A Backend's own certificate validation settings.
 fn validation(
     view: &View<'_>,
     key: &ObjectKey,
@@ -125,7 +126,7 @@ fn validation(
     })
 }
 
-/// How a Backend wants TLS to be spoken, and `shared` where it doesn't say.
+/// A Backend's TLS parameters and client certificate; unset fields fall back to `shared`.
 fn client(
     view: &View<'_>,
     key: &ObjectKey,

@@ -1,4 +1,4 @@
-//! Whether a Backend can be used as it is written: the rules behind its `Accepted` condition, too.
+//! Validates a Backend. The same rules determine its `Accepted` condition.
 
 use crate::api::backend::{Backend, BackendEndpoint, BackendType};
 use crate::api::kubernetes::metadata::Object;
@@ -8,7 +8,8 @@ use crate::gatewayapi::policies::backend_tls;
 use crate::gatewayapi::routes::hostname::{ip_address, is_ip_address, is_subdomain};
 use crate::gatewayapi::routes::rules::outcome::reason;
 
-/// Why `backend` can't be used, if so. Where proxies run on this host, loopback addresses and short names are fine.
+/// Why `backend` is invalid, if it is. Loopback addresses and single-label hostnames are allowed when proxies run on
+/// this host.
 #[must_use]
 pub fn fault(view: &View<'_>, backend: &Backend) -> Option<Diagnostic> {
     let running_on_host = view.config().running_on_host;
@@ -30,7 +31,7 @@ fn spec_fault(path: FieldPath, reason: &'static str, message: impl Into<String>)
     Diagnostic::new(path.within("spec"), reason, message)
 }
 
-/// TLS needs something to check certificates with, and a client certificate from the Backend's own namespace.
+/// TLS needs a CA to validate certificates with, and the client certificate must be in the Backend's own namespace.
 fn tls_fault(view: &View<'_>, backend: &Backend) -> Option<Diagnostic> {
     let tls = backend.spec.tls.as_ref()?;
     let checked = tls.insecure_skip_verify != Some(true);

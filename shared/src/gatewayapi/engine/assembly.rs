@@ -1,7 +1,7 @@
-//! Putting the pieces together: the routes of every listener in precedence order, how many are attached, and which overlap.
+//! Assembles route fragments per listener: the routes in precedence order, how many are attached, and which overlap.
 //!
-//! An assembly is kept between runs and changed by what differs: a route's old pieces are taken out and its new ones put
-//! in where they belong. The order is total, so it is the same whatever the history was.
+//! The assembly is kept between runs and updated incrementally: a changed route's old entries are removed and its new
+//! ones inserted. The order is total, so the result doesn't depend on the order of updates.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::ir;
 use crate::ir::destination::BackendCluster;
 use crate::ir::listener::tcp::TcpRoute;
 
-/// A route, whatever its kind.
+/// Identifies a route of any kind.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct RouteId {
     /// What kind of route it is.
@@ -27,17 +27,18 @@ pub struct RouteId {
     pub key: ObjectKey,
 }
 
-/// Where one IR route stands on its listener.
+/// The sort key of one IR route on its listener.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Position {
-    /// The more specific match first; all equal where the listener keeps the order of the routes.
+    /// The more specific match first; `None` if the listener preserves route order.
     precedence: Option<Precedence>,
     /// Kinds are translated one after the other.
     kind: RouteKind,
-    /// Older routes first (an object from a file has no age and comes first, as it does for the API server's users).
+    /// Older routes first. An object from a file has no creation timestamp and sorts first, as it does for API server
+    /// clients.
     created: Option<Timestamp>,
     key: ObjectKey,
-    /// The parentRef it is attached by, then its place among what that parentRef gave this listener.
+    /// The index of the parentRef it is attached by, then its index among that parentRef's IR routes on this listener.
     parent: usize,
     index: usize,
 }
@@ -46,18 +47,18 @@ struct Position {
 #[derive(Clone, Debug, Default)]
 struct ListenerRoutes {
     entries: BTreeMap<Position, Arc<ir::route::http::HttpRoute>>,
-    /// Those below HTTP, in the order of their objects.
+    /// TLS, TCP and UDP routes, by kind and then oldest first.
     layer4: BTreeMap<Position, Layer4Route>,
-    /// The clusters that routes share, by who refers to them.
+    /// The clusters that routes share, keyed by the position of the referring route.
     clusters: BTreeMap<Position, Arc<BackendCluster>>,
-    /// Whether routes stay in the order of their objects instead of being sorted by precedence (`preserveRouteOrder`).
+    /// Whether routes stay in object order instead of being sorted by precedence (`preserveRouteOrder`).
     keep_order: bool,
     attached: i32,
     /// How many of the attached ones are GRPCRoutes.
     grpc: i32,
     /// How many of the entries call a service of the control plane.
     calling: i32,
-    /// Who matches exactly the same requests: one entry for each IR route.
+    /// The routes grouped by identical matches, with one element for each IR route.
     overlaps: OrdMap<OverlapKey, Vec<RouteId>>,
 }
 
@@ -68,7 +69,7 @@ pub(in crate::gatewayapi) struct Assembly {
     listeners: BTreeMap<Arc<str>, ListenerRoutes>,
 }
 
-/// What assembly found out about one listener.
+/// The attached route count and the overlapping routes of one listener.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ListenerSummary {
     /// How many times a route is attached: once for each parentRef that led here (GatewayAPI `attachedRoutes`).
@@ -87,8 +88,8 @@ impl ListenerSummary {
         self.overlaps.get(&overlap_key(route)).into_iter().flatten().filter(move |other| *other != owner)
     }
 
-    /// The routes that have, or had in `earlier`, company in matching a request, where that company changed. Costs in
-    /// time what differs.
+    /// The routes in overlap groups that changed since `earlier` and that have or had more than one member. Takes time
+    /// proportional to the diff.
     pub fn rivals_changed_since<'a>(&'a self, earlier: &'a Self) -> impl Iterator<Item = &'a RouteId> {
         earlier.overlaps.diff(&self.overlaps).flat_map(|item| {
             let (old, new): (&[RouteId], &[RouteId]) = match item {
@@ -102,7 +103,7 @@ impl ListenerSummary {
 }
 
 impl Assembly {
-    /// Takes the pieces of `fragment` out, adding the listeners it stood on to `touched`.
+    /// Removes the entries of `fragment`, and adds the affected listeners to `touched`.
     pub(in crate::gatewayapi) fn remove(&mut self, fragment: &RouteFragment, touched: &mut FxHashSet<Arc<str>>) {
         for piece in pieces(fragment) {
             let Some(listener) = self.listeners.get_mut(piece.listener) else { continue };
@@ -127,7 +128,7 @@ impl Assembly {
         }
     }
 
-    /// Puts the pieces of `fragment` in, adding the listeners it stands on to `touched`.
+    /// Inserts the entries of `fragment`, and adds the affected listeners to `touched`.
     pub(in crate::gatewayapi) fn insert(
         &mut self,
         fragment: &RouteFragment,
@@ -144,9 +145,9 @@ impl Assembly {
             for (index, route) in piece.routes.iter().enumerate() {
                 listener.entries.insert(piece.position(index, route, listener.keep_order), Arc::clone(route));
                 listener.calling += i32::from(calls_control_plane(route));
-                // Nearly always there is one.
+                // There is nearly always just one owner.
                 let owners = listener.overlaps.entry(overlap_key(route)).or_insert_with(|| Vec::with_capacity(1));
-                // In order, whoever came first, so that a full and an incremental run agree.
+                // Keep the owners sorted regardless of insertion order, so that full and incremental runs agree.
                 let owner = piece.owner();
                 owners.insert(owners.partition_point(|other| *other <= owner), owner);
             }
@@ -160,7 +161,7 @@ impl Assembly {
         }
     }
 
-    /// Says anew whether the routes of `listener` keep their order; sorts them again where that changed.
+    /// Sets whether `listener` preserves route order, and re-sorts its routes if that changed.
     pub(in crate::gatewayapi) fn set_keep_order(&mut self, listener: &str, keep_order: bool) {
         let Some(listener) = self.listeners.get_mut(listener) else { return };
         if listener.keep_order != keep_order {
@@ -202,9 +203,9 @@ impl Assembly {
         self.listeners.get(listener).is_some_and(|listener| listener.calling > 0)
     }
 
-    /// What one TCP or TLS listener serves: every TLSRoute, since server names tell them apart, or else the first
-    /// TCPRoute, since nothing tells those apart. Of several TLSRoutes for one name the first has it. They all count as
-    /// attached.
+    /// The routes one TCP or TLS listener serves: every TLSRoute, since SNI distinguishes them, or else the first
+    /// TCPRoute, since nothing distinguishes those. If several TLSRoutes have the same server name, the first wins. All
+    /// count as attached.
     pub(in crate::gatewayapi) fn tcp_routes(&self, listener: &str) -> Vec<TcpRoute> {
         let Some(listener) = self.listeners.get(listener) else { return Vec::new() };
         let tcp = |(position, route): (&Position, &Layer4Route)| match route {
@@ -222,7 +223,7 @@ impl Assembly {
         }
     }
 
-    /// What one UDP listener serves: the first UDPRoute. They all count as attached.
+    /// The route one UDP listener serves: the first UDPRoute. All count as attached.
     pub(in crate::gatewayapi) fn udp_route(&self, listener: &str) -> Option<ir::listener::udp::UdpRoute> {
         self.listeners.get(listener)?.layer4.values().find_map(|route| match route {
             Layer4Route::Udp(route) => Some((**route).clone()),
@@ -230,7 +231,7 @@ impl Assembly {
         })
     }
 
-    /// What was found out about one listener.
+    /// The summary of one listener.
     pub(in crate::gatewayapi) fn summary(&self, listener: &str) -> ListenerSummary {
         self.listeners.get(listener).map_or_else(ListenerSummary::default, |listener| ListenerSummary {
             attached: listener.attached,
@@ -252,22 +253,22 @@ impl ListenerRoutes {
     }
 }
 
-/// Whether proxies ask the rate limit service for the route, or get a Wasm module from the agent.
+/// Whether the route makes proxies call the rate limit service or fetch a Wasm module from the agent.
 fn calls_control_plane(route: &ir::route::http::HttpRoute) -> bool {
     let limit = route.traffic.as_ref().and_then(|traffic| traffic.rate_limit.as_ref());
     limit.is_some_and(|limit| limit.global.is_some())
         || route.envoy_extensions.as_ref().is_some_and(|it| !it.wasms.is_empty())
 }
 
-/// The route for those of its server names that aren't `taken` yet; `None` where none is left. Envoy refuses a listener
-/// with two filter chains for one name.
+/// The route without the server names that are already `taken`; `None` if none is left. Envoy rejects a listener with
+/// two filter chains for the same server name.
 fn with_free_names(mut route: TcpRoute, taken: &mut FxHashSet<String>) -> Option<TcpRoute> {
     let names = &mut route.tls.as_mut()?.inspector.as_mut()?.snis;
     names.retain(|name| taken.insert(name.clone()));
     if names.is_empty() { None } else { Some(route) }
 }
 
-/// What one parentRef of a route gives one listener.
+/// The IR that one parentRef of a route contributes to one listener.
 struct Piece<'a> {
     fragment: &'a RouteFragment,
     parent: usize,

@@ -1,4 +1,4 @@
-//! Kept results: each with what it looked up, made again only when one of those answers changed.
+//! A cache that records each result's look-ups, so that a result is recomputed only when one of its inputs changed.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -9,18 +9,18 @@ use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 
 use crate::resources::Read;
 
-/// Kept results of type `V`, by `K`.
+/// Cached results of type `V`, keyed by `K`.
 #[derive(Clone, Debug)]
 pub struct Memo<K, V> {
     entries: FxHashMap<Arc<K>, Entry<V>>,
-    /// Who looked up what, so that a change finds its readers without asking everyone. Each has a reader: `None` is where a search
-    /// for those of one look-up begins.
+    /// Reverse index from look-ups to the results that made them, so that a change needs no full scan. Stored readers
+    /// are always `Some`; `None` is only the lower bound of a range query.
     readers: BTreeSet<(Fingerprint, Option<Reader<K>>)>,
-    /// The look-ups that no object answers, and how many results made each.
+    /// The look-ups for external data rather than for objects, and how many results made each.
     leading_out: FxHashMap<Read, usize>,
 }
 
-/// A look-up in eight bytes. Where two have the same, a result is made again needlessly, and nothing else happens.
+/// A 64-bit hash of a look-up. A collision only causes a needless recomputation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Fingerprint(u64);
 
@@ -30,7 +30,7 @@ impl Fingerprint {
     }
 }
 
-/// A key of `entries`, told from others by where it is: thousands read one Gateway, and their names take long to compare.
+/// A key of `entries`, compared by pointer: thousands of routes read one Gateway, and comparing their names is slow.
 #[derive(Clone, Debug)]
 struct Reader<K>(Arc<K>);
 
@@ -68,13 +68,13 @@ impl<K, V> Default for Memo<K, V> {
 }
 
 impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
-    /// The kept result for `key`.
+    /// The cached result for `key`.
     #[must_use]
     pub fn get(&self, key: &K) -> Option<&Arc<V>> {
         self.entries.get(key).map(|entry| &entry.value)
     }
 
-    /// Who looked up something that `changed`, in order.
+    /// The sorted keys of the results that made any of the `changed` look-ups.
     #[must_use]
     pub fn readers_of(&self, changed: &FxHashSet<Read>) -> Vec<K> {
         let of = |read| self.readers.range((read, None)..).take_while(move |(other, _)| *other == read);
@@ -85,7 +85,7 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
         keys
     }
 
-    /// Keeps `value`, made from `reads`, in the place of what was kept for `key`.
+    /// Caches `value` and its look-ups (`reads`), replacing any entry for `key`.
     pub fn put(&mut self, key: K, value: Arc<V>, reads: &[Read]) {
         let leading_out: Box<[Read]> = reads.iter().filter(|read| read.kind.leads_out()).cloned().collect();
         let reads: Box<[Fingerprint]> = reads.iter().map(Fingerprint::of).collect();
@@ -104,7 +104,7 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
         self.entries.insert(key, Entry { value, reads, leading_out });
     }
 
-    /// Forgets what was kept for `key`.
+    /// Removes the entry for `key`.
     pub fn remove(&mut self, key: &K) {
         let Some((key, Entry { value: _, reads, leading_out })) = self.entries.remove_entry(key) else { return };
         for read in reads {
@@ -118,12 +118,12 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
         }
     }
 
-    /// The keys of everything kept, in no order.
+    /// All cached keys, unordered.
     pub fn keys(&self) -> impl Iterator<Item = &K> {
         self.entries.keys().map(AsRef::as_ref)
     }
 
-    /// What was looked up and no object answers, in no order.
+    /// The look-ups for external data, unordered.
     pub fn leading_out(&self) -> impl Iterator<Item = &Read> {
         self.leading_out.keys()
     }

@@ -1,4 +1,4 @@
-//! How translation does only what a change asks for: noted look-ups, kept results, and putting pieces together.
+//! Incremental translation: recorded look-ups, cached results, and assembly of the fragments.
 
 pub mod assembly;
 pub mod memo;

@@ -6,12 +6,12 @@ use crate::ir::route::http::HttpRoute;
 use crate::ir::route::string_match::StringMatch;
 use crate::values::RegularExpression;
 
-/// Equal for two routes that match exactly the same requests: a hash of what they match, in a form where equal matches
-/// are written alike. 128 bits: that two different ones come out equal doesn't happen.
+/// A hash of a route's normalized matches, equal for two routes that match exactly the same requests. With 128 bits,
+/// collisions are negligible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct OverlapKey(u128);
 
-/// The overlap key of one IR route, its traffic policy included: an upgrade to CONNECT takes the place of the path.
+/// The overlap key of one IR route. Its traffic policy matters too: a CONNECT upgrade replaces the path match.
 #[must_use]
 pub fn overlap_key(route: &HttpRoute) -> OverlapKey {
     let mut hash = Xxh3::new();
@@ -32,13 +32,13 @@ fn has_connect_upgrade(route: &HttpRoute) -> bool {
     upgrades.iter().any(|upgrade| upgrade.r#type.eq_ignore_ascii_case("CONNECT"))
 }
 
-/// Writes a text so that where it ends is clear.
+/// Hashes a string with a length prefix, so that its end is unambiguous.
 fn text(hash: &mut Xxh3, text: &str) {
     hash.update(&text.len().to_le_bytes());
     hash.update(text.as_bytes());
 }
 
-/// No path is the prefix `/`, and a prefix goes without the slash at its end.
+/// A missing path counts as the prefix `/`, and a prefix's trailing slash is ignored.
 fn path(hash: &mut Xxh3, path: Option<&StringMatch>) {
     let root = || StringMatch { prefix: Some("/".to_owned()), ..StringMatch::default() };
     match path {
@@ -53,7 +53,7 @@ fn path(hash: &mut Xxh3, path: Option<&StringMatch>) {
     }
 }
 
-/// The order of conditions means nothing, so they are put in one.
+/// The order of conditions is irrelevant, so their hashes are sorted.
 fn conditions(hash: &mut Xxh3, conditions: &[StringMatch], ignore_case: bool) {
     hash.update(&conditions.len().to_le_bytes());
     match conditions {

@@ -1,4 +1,4 @@
-//! Who decided about a policy: its status is read there, and nowhere else.
+//! An index from each policy to the fleets and routes that hold decisions about it, the only source of its status.
 
 use std::sync::Arc;
 
@@ -9,12 +9,12 @@ use crate::api::kubernetes::metadata::ObjectKey;
 use crate::api::written::{WrittenId, WrittenKind};
 use crate::gatewayapi::policies::attachment::decision::PolicyDecision;
 
-/// Something that decides about policies when it is made.
+/// A fleet or route whose translation makes decisions about policies.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Decider {
-    /// The fleet with this IR key, about the policies on its Gateways and their listeners.
+    /// The fleet with this IR key, for the policies on its Gateways and their listeners.
     Fleet(Arc<str>),
-    /// A route, about those on it and on its backends.
+    /// A route, for the policies on it and on its backends.
     Route(RouteId),
 }
 
@@ -23,26 +23,26 @@ pub enum Decider {
 pub struct PolicyIndex(OrdSet<(WrittenId, Decider)>);
 
 impl PolicyIndex {
-    /// Notes who made these decisions.
+    /// Records that `decider` made these decisions.
     pub(in crate::gatewayapi) fn add(&mut self, decider: &Decider, decisions: &[PolicyDecision]) {
         for decision in decisions {
             self.0.insert((decision.policy.clone(), decider.clone()));
         }
     }
 
-    /// Forgets who made these decisions.
+    /// Removes the record that `decider` made these decisions.
     pub(in crate::gatewayapi) fn remove(&mut self, decider: &Decider, decisions: &[PolicyDecision]) {
         for decision in decisions {
             self.0.remove(&(decision.policy.clone(), decider.clone()));
         }
     }
 
-    /// Those that decided about `policy`: fleets, then routes.
+    /// The fleets, then the routes, that decided about `policy`.
     pub fn of<'i>(&'i self, policy: &'i WrittenId) -> impl Iterator<Item = &'i Decider> {
         self.starting_at(policy.clone()).take_while(move |(of, _)| of == policy).map(|(_, decider)| decider)
     }
 
-    /// The routes that decided about policies of `kind`; one may come more than once.
+    /// The routes that decided about policies of `kind`; may contain duplicates.
     pub fn routes(&self, kind: WrittenKind) -> impl Iterator<Item = &RouteId> {
         let first = WrittenId { kind, key: ObjectKey::cluster("") };
         self.starting_at(first).take_while(move |(of, _)| of.kind == kind).filter_map(|(_, decider)| match decider {
@@ -51,7 +51,7 @@ impl PolicyIndex {
         })
     }
 
-    /// The entries about `first`, and all behind them.
+    /// The entries for `first` and all later entries.
     fn starting_at(&self, first: WrittenId) -> impl Iterator<Item = &(WrittenId, Decider)> {
         self.0.range((first, Decider::Fleet(Arc::default()))..)
     }

@@ -1,4 +1,4 @@
-//! Which of two IR routes on one listener is asked first: the more specific one, as the Gateway API has it.
+//! The match order of IR routes on one listener: the more specific route first, as the Gateway API specifies.
 
 use std::cmp::Reverse;
 
@@ -10,14 +10,14 @@ use crate::ir::route::string_match::StringMatch;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Precedence {
     path: PathPrecedence,
-    /// The longer path first, in bytes. `/` takes every path, as no path does, so it counts 0.
+    /// The longer path first, in bytes. `/` matches every path, like a missing path match, so it counts as 0.
     path_length: Reverse<u32>,
     headers: Conditions,
     cookies: Conditions,
     query_params: Conditions,
 }
 
-/// Equality before regular expressions before prefixes. No path at all is the prefix of every path.
+/// Exact matches before regular expressions before prefixes. A missing path match counts as a prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum PathPrecedence {
     Exact,
@@ -25,7 +25,7 @@ enum PathPrecedence {
     Prefix,
 }
 
-/// The more conditions of one sort, the more specific; among as many, the more that ask for equality.
+/// More conditions of one type are more specific; on a tie, more exact matches win.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Conditions {
     all: Reverse<u32>,
@@ -58,7 +58,7 @@ fn path(path: &StringMatch) -> (PathPrecedence, usize) {
     }
 }
 
-/// A count, the greater one first. A match with more than four thousand million parts is as specific as one with as many.
+/// A count that sorts in descending order. Saturates at `u32::MAX`.
 fn few(count: usize) -> Reverse<u32> {
     Reverse(u32::try_from(count).unwrap_or(u32::MAX))
 }

@@ -1,4 +1,4 @@
-//! The only way a piece of translation reaches other objects: look-ups that are noted as they are made.
+//! The only way translation code reads other objects. Every look-up is recorded as a dependency.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -29,10 +29,10 @@ use crate::resources::externals::{Answer, Endpoints, Module};
 use crate::resources::questions::{Issuer, ModuleSource};
 use crate::resources::{Kind, Read, ReadKind, Resources, ServiceOwner};
 
-/// The Gateways that have fleets of ours, as routes see them.
+/// The Gateways in our fleets, as routes see them.
 pub type Attachments = FxHashMap<ObjectKey, Arc<GatewayContext>>;
 
-/// A look into the inputs that remembers what was asked.
+/// A read-only view of the inputs that records every look-up.
 #[derive(Debug)]
 pub struct View<'a> {
     resources: &'a Resources,
@@ -57,7 +57,7 @@ impl<'a> View<'a> {
         }
     }
 
-    /// What was looked up, each once, in order.
+    /// The recorded look-ups, sorted and deduplicated.
     #[must_use]
     pub fn into_reads(self) -> Vec<Read> {
         let mut reads = self.reads.into_inner();
@@ -72,24 +72,24 @@ impl<'a> View<'a> {
         self.config
     }
 
-    /// What time it is. No look-up: what depends on it says until when it holds.
+    /// The current time. Not recorded as a look-up: a result that depends on it must record when it expires.
     #[must_use]
     pub const fn now(&self) -> Option<Timestamp> {
         self.resources.now()
     }
 
-    /// Notes that what is made may be another from `moment` on (seconds since 1970): something expires then, or becomes valid.
+    /// Records that the result may change at `moment` (Unix seconds), because something expires or becomes valid then.
     pub(in crate::gatewayapi) fn note_until(&self, moment: i64) {
         self.holds_until.set(Some(self.holds_until.get().map_or(moment, |until| until.min(moment))));
     }
 
-    /// The earliest moment that was noted.
+    /// The earliest expiry time recorded.
     pub(in crate::gatewayapi) const fn holds_until(&self) -> Option<i64> {
         self.holds_until.get()
     }
 
-    /// Notes what became of a policy about a backend that is referred to: it is found wherever a reference is followed, and told by
-    /// the piece that is made.
+    /// Records a decision about a policy on a referenced backend. Such policies are found wherever a reference is
+    /// resolved, and are reported with the route or fleet being translated.
     pub(in crate::gatewayapi) fn note_decision(&self, decision: PolicyDecision) {
         let mut decisions = self.decisions.borrow_mut();
         let about_it = decisions.entry(decision.policy.clone()).or_default();
@@ -98,7 +98,7 @@ impl<'a> View<'a> {
         }
     }
 
-    /// What was noted about policies, in their order.
+    /// Takes the recorded policy decisions, in policy order.
     pub(in crate::gatewayapi) fn take_decisions(&self) -> Vec<PolicyDecision> {
         self.decisions.take().into_values().flatten().collect()
     }
@@ -107,7 +107,7 @@ impl<'a> View<'a> {
         self.reads.borrow_mut().push(Read::new(kind, key.clone()));
     }
 
-    /// Looks `key` up and notes it.
+    /// Looks up `key` and records the look-up.
     fn look_up<T: Object + PartialEq>(&self, table: &'a Kind<T>, key: &ObjectKey) -> Option<&'a Arc<T>> {
         self.note(ReadKind::Object(T::ROW), key);
         table.get(key)
@@ -132,7 +132,7 @@ impl<'a> View<'a> {
         self.look_up(self.resources.listener_sets(), key)
     }
 
-    /// The ListenerSets that add to a Gateway, in canonical order.
+    /// The ListenerSets whose parent is `gateway`, in canonical order.
     #[must_use]
     pub fn listener_sets_of(&self, gateway: &ObjectKey) -> Vec<&'a Arc<ListenerSet>> {
         self.note(ReadKind::ListenerSetsOf, gateway);
@@ -210,14 +210,14 @@ impl<'a> View<'a> {
         self.look_up(self.resources.namespaces(), &key).map(|namespace| &namespace.metadata().labels)
     }
 
-    /// The policies that name the object `key` as what they are attached to.
+    /// The policies that target the object `key` by name.
     pub fn attached_to(&self, target: TargetKind, key: &ObjectKey) -> impl Iterator<Item = &'a Arc<Written>> + use<'a> {
         self.note(ReadKind::AttachedTo(target), key);
         self.resources.written().looked_up(Read::new(ReadKind::AttachedTo(target), key.clone()))
     }
 
-    /// The policies that select objects of a kind in `namespace` by labels: those of that namespace, then those that look
-    /// beyond their own.
+    /// The policies that select objects of a kind in `namespace` by labels: first the policies in that namespace, then
+    /// the cross-namespace ones.
     pub fn selecting(&self, target: TargetKind, namespace: &str) -> impl Iterator<Item = &'a Arc<Written>> + use<'a> {
         let reads = [namespace, ""].map(|place| Read::named(ReadKind::Selecting(target), place));
         self.reads.borrow_mut().extend(reads.iter().cloned());
@@ -225,7 +225,7 @@ impl<'a> View<'a> {
         reads.into_iter().flat_map(|read| written.looked_up(read))
     }
 
-    /// One object of a kind that only extension servers know.
+    /// One object of a kind defined by an extension server.
     #[must_use]
     pub fn extension_object(&self, group: &str, kind: &str, key: &ObjectKey) -> Option<&'a Arc<Written>> {
         let key = extension_key(group, kind, &key.namespace, &key.name);
@@ -233,7 +233,7 @@ impl<'a> View<'a> {
         self.resources.written().with_id(&WrittenId { kind: WrittenKind::Extension, key })
     }
 
-    /// What an OpenID Connect issuer says of itself; `None` when it wasn't asked yet.
+    /// The result of OIDC discovery for an issuer; `None` if it hasn't been fetched yet.
     #[must_use]
     pub fn issuer(&self, issuer: Issuer) -> Option<&'a Answer<Endpoints>> {
         let issuer = Arc::new(issuer);
@@ -241,7 +241,7 @@ impl<'a> View<'a> {
         self.resources.externals().issuer(&issuer)
     }
 
-    /// A Wasm module; `None` when nobody tried to fetch it yet.
+    /// A Wasm module; `None` if no fetch has been attempted yet.
     #[must_use]
     pub fn wasm_module(&self, source: ModuleSource) -> Option<&'a Answer<Module>> {
         let source = Arc::new(source);

@@ -12,7 +12,7 @@ use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::gatewayapi::backends::client_certificate;
 use crate::resources::Resources;
 
-/// What holds a class up while Gateways use it.
+/// The finalizer that blocks deletion of a class while Gateways use it.
 pub const FINALIZER: &str = "gateway-exists-finalizer.gateway.networking.k8s.io";
 
 /// What was decided about one GatewayClass that names our controller.
@@ -22,14 +22,14 @@ pub struct ClassDecision {
     pub name: Arc<str>,
     /// The class as written.
     pub class: Arc<GatewayClass>,
-    /// The EnvoyProxy its `parametersRef` names, where there is one that may be used or judged.
+    /// The EnvoyProxy its `parametersRef` names, if it exists and is allowed. It may still be invalid.
     pub envoy_proxy: Option<Arc<EnvoyProxy>>,
     /// What is wrong with that EnvoyProxy (paths into it); Gateways that get their parameters from it fail.
     pub envoy_proxy_faults: Vec<Diagnostic>,
-    /// What is wrong with a part of that EnvoyProxy that its Gateways are served without (path into it).
+    /// A non-fatal fault in that EnvoyProxy (path into it): its Gateways are served without the faulty part.
     pub part_fault: Option<Diagnostic>,
-    /// Why the class can't be used (path into the class); its Gateways keep their fleets, whichever those are: without
-    /// its EnvoyProxy nobody knows whether they are merged.
+    /// Why the class can't be used (path into the class). Its Gateways keep their existing fleets: without the
+    /// EnvoyProxy it is unknown whether they are merged.
     pub fault: Option<Diagnostic>,
     /// Whether all its Gateways share one fleet.
     pub merge_gateways: bool,
@@ -65,7 +65,7 @@ pub fn decide(resources: &Resources, config: &Config) -> BTreeMap<Arc<str>, Clas
         .collect()
 }
 
-/// Whether the class is being deleted and nobody holds it up any more.
+/// Whether the class is being deleted and no longer has our finalizer.
 fn is_gone(class: &GatewayClass) -> bool {
     class.metadata.deletion_timestamp.is_some() && !class.metadata.finalizers.iter().any(|name| name == FINALIZER)
 }
@@ -102,7 +102,7 @@ fn decide_one(resources: &Resources, config: &Config, class: &Arc<GatewayClass>)
     decision
 }
 
-/// The EnvoyProxy of a class. One that is being deleted has it for as long as Gateways hold it up.
+/// The EnvoyProxy of a class. A class that is being deleted keeps it as long as Gateways block the deletion.
 fn parameters(
     resources: &Resources,
     config: &Config,

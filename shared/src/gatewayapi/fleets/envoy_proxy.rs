@@ -1,4 +1,5 @@
-//! The effective EnvoyProxy of a Gateway: default, GatewayClass's and Gateway's put together, and what makes one invalid.
+//! The effective EnvoyProxy of a Gateway (the default, the GatewayClass's and the Gateway's, merged), and EnvoyProxy
+//! validation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -20,14 +21,14 @@ use crate::reading::read;
 use crate::strategic_merge;
 use crate::values::{AddressRange, RegularExpression, address_range};
 
-/// The reason of a class, Gateway or EnvoyProxy whose parameters can't be used.
+/// The condition reason for a class, Gateway or EnvoyProxy whose parameters can't be used.
 pub const INVALID_PARAMETERS: &str = "InvalidParameters";
-/// What the name of a cluster's statistics may be made of.
+/// The operators allowed in `clusterStatName`.
 const CLUSTER_STAT_OPERATORS: [&str; 6] =
     ["%ROUTE_NAME%", "%ROUTE_NAMESPACE%", "%ROUTE_KIND%", "%ROUTE_RULE_NAME%", "%ROUTE_RULE_NUMBER%", "%BACKEND_REFS%"];
 
-/// The fields of `spec` that are set and have no effect yet, by their paths below it. None of them protects anything by
-/// itself, and policies that use them close what they cover. A new field has to be thought of here.
+/// The paths below `spec` of the fields that are set but have no effect yet. None of them is a security control by
+/// itself, and policies that use them fail closed. Every new field must be considered here.
 #[must_use]
 pub fn without_effect(spec: &EnvoyProxySpec) -> Vec<&'static str> {
     let EnvoyProxySpec {
@@ -55,7 +56,7 @@ pub fn without_effect(spec: &EnvoyProxySpec) -> Vec<&'static str> {
     let compression = metrics.and_then(|metrics| metrics.prometheus.as_ref()?.compression.as_ref());
     let mut collectors = metrics.iter().flat_map(|metrics| &metrics.sinks).filter_map(|it| it.open_telemetry.as_ref());
     let fields = [
-        // Fingerprints are taken of clients.
+        // TLS fingerprints apply only to downstream clients.
         ("backendTLS.fingerprints", backend_tls.as_ref().is_some_and(|tls| !tls.fingerprints.is_empty())),
         (
             "telemetry.metrics.prometheus.compression.minContentLength",
@@ -65,17 +66,18 @@ pub fn without_effect(spec: &EnvoyProxySpec) -> Vec<&'static str> {
             "telemetry.metrics.sinks.openTelemetry.backendSettings",
             collectors.any(|collector| collector.backend_settings.is_some()),
         ),
-        // The host has the Envoy that the agent was given.
+        // On a host, proxies run the Envoy binary that the agent was given.
         ("provider.host.envoyVersion", host.is_some_and(|host| host.envoy_version.is_some())),
     ];
     fields.into_iter().filter(|(_, is_set)| *is_set).map(|(field, _)| field).collect()
 }
 
-/// Puts the three levels together. `mergeType` of the Gateway's EnvoyProxy says how it meets the class's; that of the
-/// class's, or else the Gateway's, says how the result meets the default. Without one the more specific replaces all.
+/// Merges the three levels. The `mergeType` of the Gateway's EnvoyProxy controls how it is merged with the class's. The
+/// class's `mergeType`, or else the Gateway's, controls how the result is merged with the default. Without a
+/// `mergeType` the more specific level replaces the other.
 ///
 /// # Errors
-/// When the merged object isn't an EnvoyProxy any more.
+/// When the merged object is no longer a valid EnvoyProxy.
 pub(in crate::gatewayapi) fn effective(
     default: Option<&EnvoyProxySpec>,
     class: Option<&Arc<EnvoyProxy>>,
@@ -112,7 +114,7 @@ fn merge(
     read(&merged).map(|proxy| Some(Arc::new(proxy))).map_err(|misfit| unusable(&misfit))
 }
 
-/// What makes an EnvoyProxy invalid, beyond what its types already refuse; with paths into the object.
+/// Validates an EnvoyProxy beyond what its types enforce. The faults have paths into the object.
 #[must_use]
 pub fn validate(spec: &EnvoyProxySpec, config: &Config) -> Vec<Diagnostic> {
     let mut faults = Vec::new();
@@ -253,7 +255,7 @@ fn metrics_faults(metrics: &ProxyMetrics) -> Vec<Diagnostic> {
     faults
 }
 
-/// Why a name of statistics can't be used: between percent signs it may say only what `known` lists.
+/// Why a stat name is invalid: only the `%...%` operators in `known` are allowed.
 fn stat_name_fault(name: &str, known: &[&str]) -> Option<String> {
     let mut parts = name.split('%');
     parts.next()?;
@@ -272,7 +274,7 @@ fn stat_name_fault(name: &str, known: &[&str]) -> Option<String> {
     (!unknown.is_empty()).then(|| format!("{} can't be used here; use {}", unknown.join(", "), known.join(", ")))
 }
 
-/// A filter that would have to stand before itself.
+/// The first `filterOrder` entry that creates a cycle or has neither `before` nor `after`.
 fn filter_order_fault(order: &[FilterPosition]) -> Option<Diagnostic> {
     let mut behind: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for (index, FilterPosition { name, before, after }) in order.iter().enumerate() {
@@ -293,7 +295,7 @@ fn filter_order_fault(order: &[FilterPosition]) -> Option<Diagnostic> {
     None
 }
 
-/// Whether `to` has to stand behind `from`.
+/// Whether `to` must come after `from`.
 fn reaches(behind: &BTreeMap<&str, BTreeSet<&str>>, from: &str, to: &str) -> bool {
     let mut seen = BTreeSet::new();
     let mut open = vec![from];

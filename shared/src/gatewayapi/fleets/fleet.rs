@@ -1,4 +1,4 @@
-//! A fleet as data: the Gateways that share an IR key, their listeners, and the IR they are before any route.
+//! A fleet's data: the Gateways that share an IR key, their listeners, and their IR before routes are added.
 
 use std::sync::Arc;
 
@@ -31,15 +31,15 @@ pub struct Fleet {
     pub frame: Arc<ir::xds::Xds>,
     /// The InfraIR of the fleet.
     pub infra: Arc<ir::infra::Infra>,
-    /// What became of the policies about its listeners, in their order. No route depends on it.
+    /// The decisions about the policies on its listeners, in policy order. No route depends on them.
     pub policies: Vec<PolicyDecision>,
-    /// The moment (seconds since 1970) from which it has to be made again although nothing it looked up changed: a
-    /// certificate expires then, or becomes valid.
+    /// When (Unix seconds) it must be translated again even if none of its inputs changed, because a certificate
+    /// expires or becomes valid.
     pub holds_until: Option<i64>,
 }
 
 impl Fleet {
-    /// Whether it still is what its inputs make of it at `now`. Without a time nothing ages.
+    /// Whether this result is still valid at `now`. Without a time it never expires.
     #[must_use]
     pub fn holds_at(&self, now: Option<Timestamp>) -> bool {
         match (self.holds_until, now) {
@@ -48,20 +48,20 @@ impl Fleet {
         }
     }
 
-    /// Whether none of its Gateways can be used. It says nothing then, and what the fleet has stays as it is.
+    /// Whether none of its Gateways can be used. The fleet then produces no output and keeps its current configuration.
     #[must_use]
     pub fn is_failed(&self) -> bool {
         self.gateways.iter().all(|gateway| gateway.failed.is_some())
     }
 
-    /// Whether what the fleet has stays as it is: none of its Gateways can be used, or nobody knows with which settings.
-    /// Those of the class could turn an internal load balancer public.
+    /// Whether the fleet keeps its current configuration: none of its Gateways can be used, or a Gateway's EnvoyProxy
+    /// is missing. Falling back to the class's settings could make an internal load balancer public.
     #[must_use]
     pub fn stays_as_it_is(&self) -> bool {
         self.is_failed() || self.gateways.iter().any(|gateway| gateway.misses_its_envoy_proxy)
     }
 
-    /// Takes over the parts of `old` that came out equal, so that what is made from them is kept too.
+    /// Reuses the `Arc`s of parts that are unchanged from `old`, so that results derived from them stay cached.
     pub(in crate::gatewayapi) fn keep_equal_parts(&mut self, old: &Self) {
         if *self.frame == *old.frame {
             self.frame = Arc::clone(&old.frame);
@@ -72,8 +72,8 @@ impl Fleet {
     }
 }
 
-/// One Gateway after its own translation, as its status and its routes see it. It holds nothing of the fleet that a
-/// route doesn't depend on, so that it stays equal, and routes stay untouched, when something else changes.
+/// One translated Gateway, as its status and its routes see it. It holds only the fleet data that routes depend on, so
+/// that unrelated changes leave it equal and don't retranslate routes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct GatewayContext {
     /// The Gateway as written.
@@ -82,19 +82,19 @@ pub struct GatewayContext {
     pub ir_key: Arc<str>,
     /// The effective EnvoyProxy: default, GatewayClass's and Gateway's, merged.
     pub envoy_proxy: Option<Arc<EnvoyProxy>>,
-    /// Set when the Gateway can't be used (the failed set): reason and words for `Accepted=False`.
+    /// Set when the Gateway can't be used (the failed set): the reason and message for `Accepted=False`.
     pub failed: Option<Diagnostic>,
-    /// Set when the Gateway isn't accepted as it is and is served nevertheless, without the part that is at fault.
+    /// Set when the Gateway isn't accepted but is still served, without the faulty part.
     pub rejected: Option<Diagnostic>,
-    /// Whether the EnvoyProxy it names itself can't be found.
+    /// Whether the Gateway's own EnvoyProxy can't be found.
     pub misses_its_envoy_proxy: bool,
     /// Its conditions beyond `Accepted` and `Programmed`.
     pub conditions: Vec<Condition>,
-    /// Its listeners, in the order of `spec.listeners`, and then those of each ListenerSet that it takes.
+    /// Its listeners in the order of `spec.listeners`, followed by the listeners of each attached ListenerSet.
     pub listeners: Vec<ListenerContext>,
-    /// The ListenerSets that it takes, from the oldest to the youngest.
+    /// The attached ListenerSets, oldest first.
     pub listener_sets: Vec<ObjectKey>,
-    /// The listeners of the Gateways it shares its ports with, as far as they have names to themselves.
+    /// The listeners that claim a hostname on the other Gateways that share its ports.
     pub neighbours: Vec<Neighbour>,
     /// Set when `spec.infrastructure.parametersRef` names this EnvoyProxy and it was used.
     pub own_envoy_proxy: Option<ObjectKey>,
@@ -107,13 +107,13 @@ pub struct GatewayContext {
 }
 
 impl GatewayContext {
-    /// The Gateway as what its listeners stand in.
+    /// The Gateway as the parent of its listeners.
     #[must_use]
     pub fn parent(&self) -> Parent {
         Parent::gateway(self.gateway.key())
     }
 
-    /// Whether `parent` is this Gateway or a ListenerSet that it takes.
+    /// Whether `parent` is this Gateway or one of its attached ListenerSets.
     #[must_use]
     pub fn has(&self, parent: &Parent) -> bool {
         match parent.kind {
@@ -122,7 +122,7 @@ impl GatewayContext {
         }
     }
 
-    /// The listeners that stand in `parent`: they are side by side.
+    /// The listeners of `parent`, which are stored contiguously.
     #[must_use]
     pub fn listeners_of(&self, parent: &Parent) -> &[ListenerContext] {
         let mut runs = self.listeners.chunk_by(|one, next| one.parent == next.parent);
@@ -142,7 +142,7 @@ impl GatewayContext {
     }
 }
 
-/// A listener with a hostname that another Gateway of the same fleet brings.
+/// A listener with a hostname on another Gateway of the same fleet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Neighbour {
     /// Its port.
@@ -158,33 +158,32 @@ pub struct Neighbour {
 pub struct ListenerContext {
     /// The listener as written.
     pub listener: Listener,
-    /// The Gateway or ListenerSet it stands in.
+    /// The Gateway or ListenerSet that defines it.
     pub parent: Parent,
     /// Its name in the IR: `namespace/gateway/listener`, with the ListenerSet before the listener.
     pub ir_name: Arc<str>,
-    /// The kinds of route it takes and we serve on its protocol.
+    /// The route kinds it allows and that we support on its protocol.
     pub supported_kinds: Vec<RouteGroupKind>,
-    /// Which namespaces' routes it takes.
+    /// The namespaces it allows routes from.
     pub namespaces: AllowedNamespaces,
-    /// Whether it is fit to serve: without this its routes attach but get no IR.
+    /// Whether it is ready to serve. If not, its routes attach but get no IR.
     pub ready: bool,
-    /// Its conditions, final but for messages that speak of routes.
+    /// Its conditions, final except for messages that mention routes.
     pub conditions: Vec<Condition>,
-    /// The faults behind the conditions that are false, with field paths into the object it stands in
-    /// (`spec.listeners[1].tls…`).
+    /// The faults behind its false conditions, with field paths into its parent (`spec.listeners[1].tls…`).
     pub faults: Vec<Diagnostic>,
-    /// What closes its routes, whatever policies they have.
+    /// The reasons its routes fail closed, regardless of their own policies.
     pub closing_routes: Vec<Closing>,
-    /// The policies that count for its routes, where these have none of the kind.
+    /// The policies its routes inherit unless they have their own policy of the same kind.
     pub above: Vec<Above>,
-    /// What tells where its clients are.
+    /// The GeoIP databases used to locate its clients.
     pub geo_ip: Databases,
-    /// Whether policies on this listener alone shape the clusters behind it.
+    /// Whether policies specific to this listener affect the clusters of its routes.
     pub shapes_clusters: bool,
 }
 
 impl ListenerContext {
-    /// Whether TLS ends at this listener and what is inside isn't known to be HTTP.
+    /// Whether this is a TLS (not HTTPS) listener in `Terminate` mode.
     #[must_use]
     pub fn terminates_tls(&self) -> bool {
         let mode = self.listener.tls.as_ref().and_then(|tls| tls.mode.as_ref());
@@ -192,7 +191,7 @@ impl ListenerContext {
     }
 }
 
-/// A group and kind a listener takes.
+/// A group and kind that a listener allows.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RouteGroupKind {
     /// The API group.
@@ -201,7 +200,8 @@ pub struct RouteGroupKind {
     pub kind: String,
 }
 
-/// Which namespaces' routes a listener takes (`allowedRoutes.namespaces`), or whose ListenerSets a Gateway (`allowedListeners`).
+/// The namespaces from which a listener allows routes (`allowedRoutes.namespaces`) or a Gateway allows ListenerSets
+/// (`allowedListeners`).
 #[derive(Clone, Debug, PartialEq)]
 pub enum AllowedNamespaces {
     /// Every namespace.
@@ -210,7 +210,7 @@ pub enum AllowedNamespaces {
     Same,
     /// None: the selector is broken or missing, or `from: None`.
     None,
-    /// Those whose labels match.
+    /// The namespaces whose labels match.
     Selector(LabelSelector),
 }
 

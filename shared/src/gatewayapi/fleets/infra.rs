@@ -40,7 +40,8 @@ pub(in crate::gatewayapi) fn namespace(view: &View<'_>, gateway: &Gateway) -> St
     }
 }
 
-/// The InfraIR. Of merged Gateways the last accepted one gives addresses, the last of all labels and annotations.
+/// The InfraIR. With merged Gateways, addresses come from the last accepted one; labels and annotations come from the
+/// last failed one, or else the last accepted one.
 pub(in crate::gatewayapi) fn infra(
     view: &View<'_>,
     plan: &FleetPlan,
@@ -84,7 +85,7 @@ fn metadata(plan: &FleetPlan, gateway: &Gateway, own_namespace: bool) -> InfraMe
     }
 }
 
-/// The effective EnvoyProxy. Of its status, it has what is said on behalf of the Gateway that names it.
+/// The effective EnvoyProxy. Its status has only the ancestor entry for the Gateway that references it.
 fn config(member: &Member) -> Option<EnvoyProxy> {
     let mut proxy = member.envoy_proxy.as_deref()?.clone();
     proxy.status = member.own.as_ref().map(|own| EnvoyProxyStatus {

@@ -20,13 +20,13 @@ pub(in crate::gatewayapi) struct Member {
     pub(in crate::gatewayapi) gateway: Arc<Gateway>,
     /// Its effective EnvoyProxy.
     pub(in crate::gatewayapi) envoy_proxy: Option<Arc<EnvoyProxy>>,
-    /// The EnvoyProxy it names itself, if it gets it.
+    /// The EnvoyProxy in its own `parametersRef`, if that resolves and is allowed.
     pub(in crate::gatewayapi) own: Option<Arc<EnvoyProxy>>,
-    /// What is wrong with that.
+    /// The faults of that EnvoyProxy.
     pub(in crate::gatewayapi) own_faults: Vec<Diagnostic>,
     /// Why it can't be used (design §6 rule 3).
     pub(in crate::gatewayapi) failed: Option<Diagnostic>,
-    /// Why it isn't accepted as it is, although it is served with what there is.
+    /// Why it isn't accepted, although it is still served without the faulty part.
     pub(in crate::gatewayapi) rejected: Option<Diagnostic>,
     /// Whether the EnvoyProxy it names can't be found.
     pub(in crate::gatewayapi) misses_its_envoy_proxy: bool,
@@ -35,7 +35,7 @@ pub(in crate::gatewayapi) struct Member {
 }
 
 impl Member {
-    /// The Gateway by itself: nothing said of its fleet and its listeners yet.
+    /// The Gateway's context, without its fleet key and listeners.
     pub(in crate::gatewayapi) fn without_listeners(&self) -> GatewayContext {
         GatewayContext {
             gateway: Arc::clone(&self.gateway),
@@ -56,7 +56,7 @@ impl Member {
     }
 }
 
-/// Decides about one Gateway.
+/// Resolves one Gateway's EnvoyProxy and decides whether the Gateway can be used.
 pub(in crate::gatewayapi) fn judge(view: &View<'_>, class: &ClassDecision, gateway: &Arc<Gateway>) -> Member {
     let of_class = class.parameters().and_then(|key| view.envoy_proxy(&key)).filter(|_| class.envoy_proxy.is_some());
     let (own, rejected) = match own_envoy_proxy(view, class, gateway) {
@@ -66,7 +66,7 @@ pub(in crate::gatewayapi) fn judge(view: &View<'_>, class: &ClassDecision, gatew
         }
         Err(fault) => (None, Some(fault)),
     };
-    // Merged Gateways have the settings of their class, whatever they name.
+    // Merged Gateways use their class's settings, regardless of their own `parametersRef`.
     let misses_its_envoy_proxy =
         own.is_none() && rejected.is_some() && names_parameters(gateway) && !class.merge_gateways;
     let rejected = rejected.or_else(|| {
@@ -80,7 +80,8 @@ pub(in crate::gatewayapi) fn judge(view: &View<'_>, class: &ClassDecision, gatew
         Ok(effective) => (effective, None),
         Err(fault) => (own.clone(), own.as_ref().map(|own| cannot_be_used(&own.key(), &fault))),
     };
-    // Where its own EnvoyProxy doesn't say it, those that it takes the place of still do.
+    // If the Gateway's EnvoyProxy doesn't set `mergeBackends`, the class's or the default still applies, even if
+    // replaced.
     let specs = [effective.as_deref().map(|proxy| &proxy.spec), of_class.map(|proxy| &proxy.spec), default];
     let merge_backends = specs.into_iter().flatten().find_map(|spec| spec.merge_backends.clone());
     let failed = merges_too_much(view, class, effective.as_deref())
@@ -105,7 +106,7 @@ fn names_parameters(gateway: &Gateway) -> bool {
     gateway.spec.infrastructure.as_ref().is_some_and(|infrastructure| infrastructure.parameters_ref.is_some())
 }
 
-/// What is said of an EnvoyProxy that was deleted and is still named.
+/// The fault for an EnvoyProxy that was deleted but is still referenced.
 fn going_envoy_proxy(own: &EnvoyProxy) -> Option<Diagnostic> {
     own.metadata.deletion_timestamp?;
     Some(invalid(format!(
@@ -157,8 +158,8 @@ fn own_envoy_proxy(
     }
 }
 
-/// The fault of the class's parameters, as a Gateway of it sees it. It is none of the business of a Gateway with an
-/// EnvoyProxy of its `own`, but for one that changes what the class's says, when there is none to change.
+/// The fault in the class's parameters, as reported on one of its Gateways. It doesn't affect a Gateway with its `own`
+/// EnvoyProxy, unless that one is to be merged with the class's and the class's is missing.
 fn class_fault(class: &ClassDecision, own: Option<&EnvoyProxy>) -> Option<Diagnostic> {
     let fault = class.fault.as_ref()?;
     let message = match (&class.envoy_proxy, own) {
@@ -176,7 +177,7 @@ fn class_fault(class: &ClassDecision, own: Option<&EnvoyProxy>) -> Option<Diagno
     Some(Diagnostic::new(FieldPath::field("gatewayClassName").within("spec"), INVALID_PARAMETERS, message))
 }
 
-/// `mergeGateways` and `mergeBackends` together.
+/// The fault for setting both `mergeGateways` and `mergeBackends`.
 fn merges_too_much(view: &View<'_>, class: &ClassDecision, effective: Option<&EnvoyProxy>) -> Option<Diagnostic> {
     let of_class = class.envoy_proxy.as_ref().map(|proxy| &proxy.spec);
     let specs = effective
@@ -191,7 +192,7 @@ fn merges_too_much(view: &View<'_>, class: &ClassDecision, effective: Option<&En
     })
 }
 
-/// An address that can't be asked for.
+/// The fault for the first address with an unsupported type.
 fn unsupported_address(gateway: &Gateway) -> Option<Diagnostic> {
     gateway.spec.addresses.iter().enumerate().find_map(|(index, address)| {
         let kind = match &address.r#type {

@@ -1,4 +1,4 @@
-//! From classes and Gateways to fleets: which there are, and what each is before any route.
+//! Groups Gateways into fleets, and translates each fleet without its routes.
 
 pub mod classes;
 pub mod envoy_proxy;
@@ -31,10 +31,10 @@ use member::Member;
 
 /// The port a proxy answers readiness probes on.
 const READINESS_PORT: u32 = 19_003;
-/// The path of those.
+/// The path of the readiness probe.
 const READINESS_PATH: &str = "/ready";
 
-/// A fleet that is to be: its key and who is in it.
+/// A fleet before translation: its key and its Gateways.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FleetPlan {
     /// `namespace/name` of the Gateway, or the class's name when its Gateways are merged (design §6 rule 13).
@@ -65,8 +65,9 @@ pub fn plan(resources: &Resources, classes: &BTreeMap<Arc<str>, ClassDecision>) 
     plans
 }
 
-/// The keys under which Gateways may have had a fleet before they lost their class: it was deleted, or one of the two names
-/// is mistyped. Where fleets run on this host no other controller could serve a class that isn't ours.
+/// The IR keys under which Gateways may have had a fleet before they lost their class, because it was deleted or its
+/// name or controller name is mistyped. When fleets run on this host, a class that isn't ours counts as lost: no other
+/// controller could serve it.
 #[must_use]
 pub fn unclassed(
     resources: &Resources,
@@ -125,8 +126,8 @@ fn inputs<'a>(accepted: &[&'a Member], tls: &'a [GatewayTls]) -> Vec<GatewayInpu
         .collect()
 }
 
-/// The XdsIR: the listeners, and what belongs to none of them. Of merged Gateways the last one speaks for all; their
-/// EnvoyProxy is the class's.
+/// The XdsIR: the listeners and the fleet-wide settings. With merged Gateways the settings come from the last one; they
+/// all use the class's EnvoyProxy.
 fn frame(
     view: &View<'_>,
     plan: &FleetPlan,
@@ -197,7 +198,7 @@ fn contexts_of(
         .collect()
 }
 
-/// For each Gateway what the others that share its ports have to themselves.
+/// For each Gateway, the ready listeners with a hostname on the other Gateways that share its ports.
 fn neighbours(gateways: &[OfGateway]) -> Vec<Vec<Neighbour>> {
     let neighbour = |it: &ListenerContext| {
         let hostname = it.listener.hostname.clone().filter(|name| it.ready && !name.is_empty())?;

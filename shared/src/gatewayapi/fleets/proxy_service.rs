@@ -1,4 +1,4 @@
-//! The Service in front of a fleet as a destination: Envoy finds out its own zone by it.
+//! The fleet's own Service as a destination. Envoy uses it to determine its own zone.
 
 use std::sync::Arc;
 

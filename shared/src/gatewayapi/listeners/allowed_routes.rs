@@ -1,5 +1,5 @@
-//! `allowedRoutes`: which kinds of route a listener takes, and from which namespaces. `allowedListeners`: which ListenerSets a
-//! Gateway takes.
+//! `allowedRoutes`: the route kinds and namespaces a listener allows. `allowedListeners`: the ListenerSets a Gateway
+//! allows.
 
 use super::faults::{ListenerCondition, ListenerFault};
 use crate::api::gateway_api::gateway::Gateway;
@@ -8,7 +8,7 @@ use crate::diagnostic::FieldPath;
 use crate::gatewayapi::attachment::kinds::{ROUTE_GROUP as GROUP, served};
 use crate::gatewayapi::fleets::fleet::{AllowedNamespaces, RouteGroupKind};
 
-/// The kinds of route the listener takes: all that its protocol can serve, or those of them that it lists.
+/// The route kinds the listener allows: all that its protocol supports, or the supported ones that it lists.
 pub(super) fn kinds(listener: &Listener, faults: &mut Vec<ListenerFault>) -> Vec<RouteGroupKind> {
     let Some(served) = served(listener) else {
         faults.push(ListenerFault::new(
@@ -54,7 +54,7 @@ pub(super) fn kinds(listener: &Listener, faults: &mut Vec<ListenerFault>) -> Vec
     taken
 }
 
-/// The namespaces whose routes the listener takes.
+/// The namespaces the listener allows routes from.
 pub(super) fn namespaces(listener: &Listener, faults: &mut Vec<ListenerFault>) -> AllowedNamespaces {
     let Some(namespaces) = listener.allowed_routes.as_ref().and_then(|routes| routes.namespaces.as_ref()) else {
         return AllowedNamespaces::Same;
@@ -78,7 +78,7 @@ pub(super) fn namespaces(listener: &Listener, faults: &mut Vec<ListenerFault>) -
     }
 }
 
-/// The namespaces whose ListenerSets the Gateway takes: none where it doesn't say.
+/// The namespaces the Gateway allows ListenerSets from; none by default.
 pub(super) fn of_sets(gateway: &Gateway) -> AllowedNamespaces {
     let allowed = gateway.spec.allowed_listeners.as_ref().and_then(|allowed| allowed.namespaces.as_ref());
     let Some(ListenerNamespaces { from, selector }) = allowed else { return AllowedNamespaces::None };

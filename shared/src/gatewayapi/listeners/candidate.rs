@@ -1,4 +1,4 @@
-//! A listener of a fleet before it is known how it stands beside the others.
+//! A listener of a fleet before it is checked for conflicts with the other listeners.
 
 use super::faults::ListenerFault;
 use super::tls::Termination;
@@ -12,7 +12,7 @@ use crate::gatewayapi::policies::attachment::applied::Above;
 use crate::gatewayapi::secrets::frontend_validation::FrontendValidation;
 use crate::ir::route::extension_ref::UnstructuredRef;
 
-/// One Gateway of a fleet, as far as its listeners need it.
+/// The parts of a Gateway that listener translation needs.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::gatewayapi) struct GatewayInput<'a> {
     /// The Gateway.
@@ -23,13 +23,13 @@ pub(in crate::gatewayapi) struct GatewayInput<'a> {
     pub(in crate::gatewayapi) frontend: &'a FrontendValidation,
 }
 
-/// A listener with what is known of it alone.
+/// A listener that has been validated in isolation.
 #[derive(Clone, Debug)]
 pub(super) struct Candidate<'a> {
     pub(super) gateway: &'a Gateway,
-    /// Which Gateway of the fleet that is.
+    /// The index of that Gateway in the fleet.
     pub(super) gateway_index: usize,
-    /// What it stands in, and its place there.
+    /// The Gateway or ListenerSet that defines it, and its index there.
     pub(super) parent: &'a Parent,
     pub(super) index: usize,
     /// The generation its conditions are about.
@@ -38,18 +38,18 @@ pub(super) struct Candidate<'a> {
     pub(super) spec: Spec,
 }
 
-/// What a listener says, checked by itself.
+/// A listener's spec, validated in isolation.
 #[derive(Clone, Debug)]
 pub(super) struct Spec {
     pub(super) namespaces: AllowedNamespaces,
     pub(super) kinds: Vec<RouteGroupKind>,
     pub(super) tls: Termination,
     pub(super) faults: Vec<ListenerFault>,
-    /// The policies that count for them.
+    /// The policies its routes inherit.
     pub(super) above: Vec<Above>,
-    /// Whether policies on it alone shape the clusters behind it.
+    /// Whether policies specific to this listener affect the clusters of its routes.
     pub(super) shapes_clusters: bool,
-    /// The policies that extension servers get with it.
+    /// The policies that are sent to extension servers with it.
     pub(super) extension_policies: Vec<UnstructuredRef>,
 }
 

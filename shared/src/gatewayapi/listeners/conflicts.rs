@@ -1,6 +1,6 @@
-//! Listeners that can't stand beside each other: on one port of one Gateway, or with `mergeGateways` of all of them.
+//! Conflicts between listeners on the same port: within one Gateway, or across all Gateways with `mergeGateways`.
 //!
-//! Only listeners that are right in themselves take part.
+//! Only listeners that are valid on their own are considered.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +43,7 @@ fn gateway_and_port(candidates: &[Candidate<'_>], index: usize) -> Option<(usize
     at(candidates, index).map(|it| (it.gateway_index, it.listener.port))
 }
 
-/// Puts indexes with the same key together, each group in order.
+/// Groups indexes by key, preserving their order.
 fn group<K: Ord>(indexes: &[usize], key: impl Fn(usize) -> Option<K>) -> BTreeMap<K, Vec<usize>> {
     let mut groups: BTreeMap<K, Vec<usize>> = BTreeMap::new();
     for index in indexes {
@@ -54,14 +54,15 @@ fn group<K: Ord>(indexes: &[usize], key: impl Fn(usize) -> Option<K>) -> BTreeMa
     groups
 }
 
-/// Notes a conflict on one candidate.
+/// Records a conflict on one candidate.
 fn note(faults: &mut [Vec<ListenerFault>], index: usize, field: &str, reason: &'static str, message: &str) {
     if let Some(faults) = faults.get_mut(index) {
         faults.push(ListenerFault::new(ListenerCondition::Conflicted, FieldPath::field(field), reason, message));
     }
 }
 
-/// The same of a protocol or hostname, which the Gateway API has a ListenerSet say in all conditions.
+/// Records a protocol or hostname conflict. For a ListenerSet, the Gateway API also requires it in `Accepted` and
+/// `Programmed`.
 fn refuse(
     candidates: &[Candidate<'_>],
     faults: &mut [Vec<ListenerFault>],
@@ -76,14 +77,14 @@ fn refuse(
     }
 }
 
-/// What a conflict is about, to say with whom.
+/// The IR names of the conflicting listeners, for messages.
 fn names(candidates: &[Candidate<'_>], indexes: &[usize]) -> String {
     let names: BTreeSet<String> =
         indexes.iter().filter_map(|index| at(candidates, *index)).map(Candidate::ir_name).collect();
     names.into_iter().collect::<Vec<_>>().join(", ")
 }
 
-/// Protocols that share a port share the name given here; UDP is beside all others and has none.
+/// A name that is equal for protocols that can share a port. `None` for UDP, which conflicts with no other protocol.
 fn stack(protocol: &ProtocolType) -> Option<&str> {
     match protocol {
         ProtocolType::Udp => None,
@@ -92,9 +93,8 @@ fn stack(protocol: &ProtocolType) -> Option<&str> {
     }
 }
 
-/// Who of a group of listeners that can't all stand has the place: the Gateway's own, or else those of the first ListenerSet.
-/// Where one object has several that differ, none of them can be told to be the right one; where that is the Gateway, nobody has
-/// the place. `key` is what makes them differ.
+/// The `key` that wins among conflicting listeners: the Gateway's own, or else the first ListenerSet's. An object whose
+/// own listeners differ in `key` can't win, and if that object is the Gateway there is no winner.
 fn winner<K: PartialEq>(candidates: &[Candidate<'_>], group: &[usize], key: impl Fn(usize) -> K) -> Option<K> {
     let own = group.iter().copied().filter(|index| stands_in(candidates, *index, ParentKind::Gateway));
     let own: Vec<usize> = own.collect();
@@ -108,7 +108,7 @@ fn stands_in(candidates: &[Candidate<'_>], index: usize, kind: ParentKind) -> bo
     at(candidates, index).is_some_and(|it| it.parent.kind == kind)
 }
 
-/// Whether the object that a listener stands in has another one in the group that differs.
+/// Whether the listener's parent has another listener in the group with a different `key`.
 fn is_torn<K: PartialEq>(
     candidates: &[Candidate<'_>],
     group: &[usize],
@@ -119,7 +119,7 @@ fn is_torn<K: PartialEq>(
     group.iter().any(|other| parent(*other) == parent(index) && key(*other) != key(index))
 }
 
-/// Listeners on one port that speak different protocols.
+/// Finds listeners on the same port with incompatible protocols.
 fn protocols<K>(candidates: &[Candidate<'_>], groups: &BTreeMap<K, Vec<usize>>, faults: &mut [Vec<ListenerFault>]) {
     for group in groups.values() {
         let stack = |index: &usize| at(candidates, *index).and_then(|it| stack(&it.listener.protocol));
@@ -133,7 +133,8 @@ fn protocols<K>(candidates: &[Candidate<'_>], groups: &BTreeMap<K, Vec<usize>>, 
         );
         let protocol = |index: usize| stack(&index);
         let winner = winner(candidates, &stacked, protocol).flatten();
-        // A ListenerSet that speaks two protocols by itself has the port only beside its Gateway's own listeners.
+        // A ListenerSet whose own listeners conflict keeps the matching ones only if the Gateway has a listener on the
+        // port.
         let beside_gateway = stacked.iter().any(|index| stands_in(candidates, *index, ParentKind::Gateway));
         for index in &stacked {
             let is_torn = !beside_gateway && is_torn(candidates, &stacked, *index, protocol);
@@ -144,7 +145,7 @@ fn protocols<K>(candidates: &[Candidate<'_>], groups: &BTreeMap<K, Vec<usize>>, 
     }
 }
 
-/// Listeners of one Gateway on one port for the same hostname. Those with a wrong protocol don't count.
+/// Finds listeners of one Gateway with the same port and hostname, ignoring those with a protocol conflict.
 fn hostnames(candidates: &[Candidate<'_>], fit: &[usize], faults: &mut [Vec<ListenerFault>]) {
     let named: Vec<usize> = fit
         .iter()
@@ -164,7 +165,7 @@ fn hostnames(candidates: &[Candidate<'_>], fit: &[usize], faults: &mut [Vec<List
             "listeners on one port need a hostname each, and these have the same: {}",
             names(candidates, group)
         );
-        // Each is only itself.
+        // The index is the key, so that every listener differs from the others.
         let winner = winner(candidates, group, |index| index);
         for index in group.iter().filter(|index| Some(**index) != winner) {
             refuse(candidates, faults, *index, ("hostname", HOSTNAME_CONFLICT), &message);
@@ -172,8 +173,8 @@ fn hostnames(candidates: &[Candidate<'_>], fit: &[usize], faults: &mut [Vec<List
     }
 }
 
-/// TCP or UDP listeners of one Gateway on one port: nothing tells their traffic apart, so the first has it. Those with a wrong
-/// protocol don't count.
+/// Finds TCP or UDP listeners of one Gateway on the same port. Their traffic can't be distinguished, so the first wins.
+/// Ignores those with a protocol conflict.
 fn layer4(candidates: &[Candidate<'_>], fit: &[usize], protocol: &ProtocolType, faults: &mut [Vec<ListenerFault>]) {
     let same: Vec<usize> = fit
         .iter()
@@ -193,7 +194,7 @@ fn layer4(candidates: &[Candidate<'_>], fit: &[usize], protocol: &ProtocolType, 
     }
 }
 
-/// Listeners of merged Gateways with the same port and hostname whose protocols go together: the first has the traffic.
+/// Finds listeners of merged Gateways with the same port and hostname and compatible protocols. The first wins.
 fn duplicates(candidates: &[Candidate<'_>], fit: &[usize], faults: &mut [Vec<ListenerFault>]) {
     let groups = group(fit, |index| {
         let listener = at(candidates, index)?.listener;

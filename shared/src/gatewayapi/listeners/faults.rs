@@ -1,20 +1,20 @@
-//! What is wrong with a listener, and what its conditions say about that.
+//! Listener faults, and the status conditions derived from them.
 
 use crate::api::kubernetes::condition::Condition;
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::gatewayapi::parent::ParentKind;
 use crate::status;
 
-/// The reason of a listener that serves with those of its certificates that are fit.
+/// The condition reason when some certificates are invalid and the listener serves with the valid ones.
 pub(super) const PARTIALLY_INVALID_CERTIFICATE_REF: &str = "PartiallyInvalidCertificateRef";
-/// The reason of a listener none of whose certificates is fit.
+/// The condition reason when none of a listener's certificates is valid.
 pub(super) const INVALID_CERTIFICATE_REF: &str = "InvalidCertificateRef";
-/// The reason of a reference that no ReferenceGrant allows.
+/// The condition reason for a reference that no ReferenceGrant allows.
 pub(super) const REF_NOT_PERMITTED: &str = "RefNotPermitted";
-/// The reason of a listener that is wrong in itself.
+/// The condition reason for a listener with an invalid spec.
 pub(super) const INVALID: &str = "Invalid";
 
-/// The condition of a listener that a fault speaks through.
+/// The listener condition that reports a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ListenerCondition {
     Accepted,
@@ -38,7 +38,7 @@ impl ListenerCondition {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ListenerFault {
     pub(super) condition: ListenerCondition,
-    /// With the path inside the listener.
+    /// Its path is relative to the listener.
     pub(super) diagnostic: Diagnostic,
 }
 
@@ -52,13 +52,13 @@ impl ListenerFault {
         Self { condition, diagnostic: Diagnostic::new(path, reason, message) }
     }
 
-    /// The listener is wrong in itself.
+    /// A fault for an invalid listener spec.
     pub(super) fn invalid(path: FieldPath, message: impl Into<String>) -> Self {
         Self::new(ListenerCondition::Programmed, path, INVALID, message)
     }
 }
 
-/// For each condition the fault that speaks through it: the last one found.
+/// The fault that each condition reports: the last one found for it.
 fn speaking(faults: &[ListenerFault]) -> impl Iterator<Item = &ListenerFault> {
     faults
         .iter()
@@ -67,13 +67,14 @@ fn speaking(faults: &[ListenerFault]) -> impl Iterator<Item = &ListenerFault> {
         .map(|(_, fault)| fault)
 }
 
-/// Whether a listener with these faults of its own takes part in conflicts with others: one that is wrong in itself
-/// must not stand in the way of one that is right.
+/// Whether a listener with these faults of its own is considered in conflict detection. An invalid listener must not
+/// block a valid one.
 pub(super) fn takes_part(faults: &[ListenerFault]) -> bool {
     speaking(faults).all(|fault| fault.diagnostic.reason == PARTIALLY_INVALID_CERTIFICATE_REF)
 }
 
-/// The conditions of a listener with these faults, and whether it is fit to serve. `parent` is what it stands in.
+/// The conditions of a listener with these faults, and whether it is ready. `parent` is the kind of object that defines
+/// it.
 pub(super) fn conditions(faults: &[ListenerFault], parent: ParentKind, generation: i64) -> (Vec<Condition>, bool) {
     let speaking: Vec<&ListenerFault> = speaking(faults).collect();
     let certificates_only = match speaking.as_slice() {
@@ -115,7 +116,8 @@ pub(super) fn conditions(faults: &[ListenerFault], parent: ParentKind, generatio
     (conditions, ready)
 }
 
-/// The Gateway API has a ListenerSet say where there is no conflict, too, and gives `Invalid` another name there.
+/// For a ListenerSet, the Gateway API also requires `Conflicted=False`, and uses `ListenersNotValid` instead of
+/// `Invalid`.
 fn as_in_a_listener_set(conditions: &mut Vec<Condition>, is_right: bool, generation: i64) {
     if is_right {
         let message = "no other listener is in its way";

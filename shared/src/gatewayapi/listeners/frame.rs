@@ -1,4 +1,4 @@
-//! Listeners as IR, before any route.
+//! The IR of listeners, without routes.
 
 use std::sync::Arc;
 
@@ -34,7 +34,7 @@ pub(in crate::gatewayapi) enum Frame {
 }
 
 impl Frame {
-    /// Puts it among those of its fleet.
+    /// Adds the listener to its fleet's XdsIR.
     pub(super) fn add_to(self, xds: &mut Xds) {
         match self {
             Self::Http(listener) => xds.http.push(*listener),
@@ -43,7 +43,7 @@ impl Frame {
         }
     }
 
-    /// Finds out what tells where its clients are, once policies about them are on it.
+    /// Resolves the listener's GeoIP databases. Call it after client traffic policies are applied.
     pub(super) fn find_databases(&mut self, envoy_proxy: Option<&EnvoyProxy>) -> Databases {
         let Self::Http(listener) = self else { return Err("only listeners of HTTP know where clients are") };
         let databases = geo_ip::databases(envoy_proxy, listener.client_ip_detection.as_ref());
@@ -60,7 +60,7 @@ impl Frame {
     }
 }
 
-/// What a listener that is fit to serve becomes, but for policies.
+/// The IR of a ready listener, before policies are applied.
 pub(super) fn frame(
     candidate: &Candidate<'_>,
     input: &GatewayInput<'_>,
@@ -76,7 +76,7 @@ pub(super) fn frame(
             Frame::Http(Box::new(http(core, candidate.listener, input.envoy_proxy, tls, tls_overlaps)))
         }
         ProtocolType::Tcp | ProtocolType::Tls => {
-            // No ALPN by default: what is inside the connection isn't known.
+            // No ALPN by default: the protocol inside the connection is unknown.
             let tls = tls(candidate, validation)
                 .map(|tls| TlsConfig { alpn_protocols: Some(tls.alpn_protocols.unwrap_or_default()), ..tls });
             Frame::Tcp(Box::new(TcpListener { core, tls, ..TcpListener::default() }))
@@ -126,7 +126,7 @@ fn http(
     }
 }
 
-/// TLS as the listener ends it; none when it has neither certificates nor clients to validate.
+/// The listener's TLS termination config; `None` if it has neither certificates nor client validation.
 fn tls(candidate: &Candidate<'_>, validation: Option<&ClientValidation>) -> Option<TlsConfig> {
     let certificates = candidate.spec.tls.certificates.clone();
     if certificates.is_empty() && validation.is_none() {
@@ -142,13 +142,13 @@ fn tls(candidate: &Candidate<'_>, validation: Option<&ClientValidation>) -> Opti
     Some(tls)
 }
 
-/// How clients of a listener are validated: only those of HTTPS listeners are.
+/// A listener's client certificate validation; only HTTPS listeners have it.
 fn validation<'f>(listener: &Listener, frontend: &'f FrontendValidation) -> Option<&'f ClientValidation> {
     let https = listener.protocol == ProtocolType::Https;
     frontend.on_port(listener.port).filter(|_| https).and_then(|validation| validation.as_ref().ok())
 }
 
-/// The faults of a listener whose clients can't be validated: it must not serve without.
+/// The faults of a listener whose client validation can't be set up: it must not serve without it.
 pub(super) fn frontend_fault(listener: &Listener, frontend: &FrontendValidation) -> Vec<ListenerFault> {
     let fault = match frontend.on_port(listener.port) {
         Some(Err(fault)) if listener.protocol == ProtocolType::Https => fault,

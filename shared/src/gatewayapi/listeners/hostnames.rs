@@ -1,10 +1,10 @@
-//! Hostnames of listeners: where one may stand, and when two of them take the same requests.
+//! Listener hostnames: which protocols allow one, and when two of them overlap.
 
 use super::faults::ListenerFault;
 use crate::api::gateway_api::gateway::listener::{Listener, ProtocolType};
 use crate::diagnostic::FieldPath;
 
-/// A hostname where the protocol knows none.
+/// The fault for a hostname on a TCP or UDP listener.
 pub(super) fn check(listener: &Listener) -> Option<ListenerFault> {
     let without = matches!(listener.protocol, ProtocolType::Udp | ProtocolType::Tcp);
     (without && listener.hostname.is_some()).then(|| {
@@ -13,7 +13,7 @@ pub(super) fn check(listener: &Listener) -> Option<ListenerFault> {
     })
 }
 
-/// Whether some name is covered by both; none covers all names.
+/// Whether some hostname matches both; `None` matches every hostname.
 pub(super) fn overlap(one: Option<&str>, other: Option<&str>) -> bool {
     match (one, other) {
         (Some(one), Some(other)) => covers(one, other) || covers(other, one),
@@ -21,7 +21,7 @@ pub(super) fn overlap(one: Option<&str>, other: Option<&str>) -> bool {
     }
 }
 
-/// Whether `name` is `pattern` or, where that begins with `*`, one label in its place.
+/// Whether `name` matches `pattern`, in which a leading `*` matches a single label.
 fn covers(pattern: &str, name: &str) -> bool {
     match pattern.strip_prefix('*') {
         Some(suffix) if !suffix.is_empty() && !is_wildcard(name) => {

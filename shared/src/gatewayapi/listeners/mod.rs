@@ -1,4 +1,4 @@
-//! The listeners of one fleet: each by itself, then beside the others, then as conditions and as IR.
+//! Translates the listeners of one fleet: validates each, detects conflicts, then builds conditions and IR.
 
 mod allowed_routes;
 pub(super) mod candidate;
@@ -36,7 +36,7 @@ use crate::ir::infra::ProxyListener;
 use crate::ir::xds::Xds;
 use crate::status;
 
-/// What the listeners of a fleet came to.
+/// The translated listeners of a fleet.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Listeners {
     /// As routes and statuses see them, by Gateway.
@@ -45,9 +45,9 @@ pub(super) struct Listeners {
     pub(super) xds: Xds,
     /// The ports of the fleet.
     pub(super) infra: Vec<ProxyListener>,
-    /// What became of the policies about them.
+    /// The decisions about the policies on the listeners.
     pub(super) policies: Vec<PolicyDecision>,
-    /// The moment (seconds since 1970) from which the answer may be another.
+    /// When (Unix seconds) this result may become stale.
     pub(super) holds_until: Option<i64>,
 }
 
@@ -56,7 +56,7 @@ pub(super) struct Listeners {
 pub(super) struct OfGateway {
     /// Its own, then those of its ListenerSets.
     pub(super) listeners: Vec<ListenerContext>,
-    /// The ListenerSets that it takes.
+    /// The attached ListenerSets.
     pub(super) listener_sets: Vec<ObjectKey>,
     /// The BackendTrafficPolicy on it as a whole.
     pub(super) traffic: Option<Above>,
@@ -113,7 +113,7 @@ pub(super) fn translate(view: &View<'_>, gateways: &[GatewayInput<'_>], merged: 
     listeners
 }
 
-/// For each Gateway the ListenerSets that it takes, and no listener yet.
+/// For each Gateway, an entry with its attached ListenerSets and no listeners yet.
 fn taken_sets(gateways: &[GatewayInput<'_>], parents: &[ListenerParent<'_>]) -> Vec<OfGateway> {
     let mut found = vec![OfGateway::default(); gateways.len()];
     for parent in parents.iter().filter(|parent| parent.is_taken && parent.name.kind == ParentKind::ListenerSet) {
@@ -124,7 +124,8 @@ fn taken_sets(gateways: &[GatewayInput<'_>], parents: &[ListenerParent<'_>]) -> 
     found
 }
 
-/// The other listeners that share a filter chain of Envoy with `own`, since nothing tells their clients apart.
+/// The other plain HTTP listeners that share an Envoy filter chain with `own`, since their connections can't be
+/// distinguished.
 fn without_tls_beside<'c>(
     own: &Candidate<'_>,
     candidates: &'c [Candidate<'_>],
@@ -142,7 +143,7 @@ fn without_tls_beside<'c>(
     others.map(neighbour).collect()
 }
 
-/// Every listener that counts, checked by itself.
+/// Every listener of the Gateways and their attached ListenerSets, validated in isolation.
 fn candidates<'p>(
     view: &View<'_>,
     gateways: &[GatewayInput<'p>],
@@ -190,7 +191,7 @@ fn check(view: &View<'_>, input: &GatewayInput<'_>, parent: &Parent, listener: &
     Spec { namespaces, kinds, tls, faults, ..Spec::default() }
 }
 
-/// What a listener comes to beside the others.
+/// A listener's status after conflict detection.
 struct Judged {
     conditions: Vec<Condition>,
     ready: bool,

@@ -1,23 +1,25 @@
-//! HTTPS listeners on one port that share names: a client may send requests for one over a connection to the other.
+//! HTTPS listeners on one port with overlapping names: a client may send requests for one over a connection to the
+//! other.
 //!
-//! Where certificates overlap, clients share connections of HTTP/2 without being asked. The IR notes it (`tls_overlaps`).
+//! When certificates overlap, clients coalesce HTTP/2 connections. The IR records this in `tls_overlaps`.
 
 use super::candidate::Candidate;
 use super::hostnames;
 use crate::api::gateway_api::gateway::listener::ProtocolType;
 
-/// What two listeners share, as the condition `OverlappingTLSConfig` says it.
+/// An overlap between two listeners, as reported in the `OverlappingTLSConfig` condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Overlap {
     /// The reason.
     pub(super) reason: &'static str,
-    /// In words.
+    /// The message.
     pub(super) message: String,
     /// Whether it is their certificates that overlap.
     pub(super) of_certificates: bool,
 }
 
-/// The overlap of each candidate, in the order of `candidates` (all listeners of one fleet); `ready` says which serve.
+/// The overlap of each candidate, in the order of `candidates` (all listeners of one fleet); `ready` marks the ones
+/// that serve.
 pub(super) fn find(candidates: &[Candidate<'_>], ready: &[bool], merged: bool) -> Vec<Option<Overlap>> {
     let https = |index: usize| {
         ready.get(index).copied().unwrap_or(false)
@@ -53,10 +55,10 @@ fn words(hostname: Option<&str>) -> String {
     hostname.unwrap_or("*").to_owned()
 }
 
-/// With whom a listener overlaps, with its own name and the other's.
+/// The index of the overlapping listener, this listener's overlapping name, and the other's.
 type Pair = Option<(usize, String, String)>;
 
-/// Pairs listeners that overlap. One that has found its pair is asked no more.
+/// Pairs up overlapping listeners. A listener that was paired with an earlier one is skipped.
 fn pair(count: usize, overlap: impl Fn(usize, usize) -> Option<(String, String)>) -> Vec<Pair> {
     let mut pairs: Vec<Pair> = vec![None; count];
     for one in 0..count {
@@ -104,7 +106,8 @@ fn say(
     }
 }
 
-/// Certificates from an SDS server can't be looked into: they may overlap with everything their listener's hostname does.
+/// Certificates from an SDS server can't be inspected, so they may overlap with anything their listener's hostname
+/// matches.
 fn opaque<'c, 'a: 'c>(
     candidates: &'c [Candidate<'a>],
     overlaps: &mut [Option<Overlap>],

@@ -1,4 +1,4 @@
-//! What the listeners of a fleet stand in: its Gateways, and the ListenerSets that add to them.
+//! The objects that define a fleet's listeners: its Gateways and their ListenerSets.
 
 use super::allowed_routes;
 use super::candidate::GatewayInput;
@@ -9,18 +9,18 @@ use crate::gatewayapi::engine::view::View;
 use crate::gatewayapi::parent::Parent;
 use crate::gatewayapi::policies::attachment::attached::{Attached, Holder, attached};
 
-/// A Gateway or ListenerSet, as its listeners and the policies about them see it.
+/// A Gateway or ListenerSet, as its listeners and their policies see it.
 #[derive(Debug)]
 pub(in crate::gatewayapi) struct ListenerParent<'a> {
     /// Which object it is.
     pub(in crate::gatewayapi) name: Parent,
-    /// Which Gateway of the fleet it is, or adds to.
+    /// The index in the fleet of this Gateway, or of the ListenerSet's Gateway.
     pub(in crate::gatewayapi) gateway_index: usize,
     /// Its metadata.
     pub(in crate::gatewayapi) metadata: &'a ObjectMeta,
     /// Its listeners.
     pub(in crate::gatewayapi) listeners: &'a [Listener],
-    /// Whether they count: a Gateway's do, and those of the ListenerSets that it takes.
+    /// Whether its listeners are used: always for a Gateway, and for a ListenerSet if its Gateway allows it.
     pub(in crate::gatewayapi) is_taken: bool,
     /// The policies on it.
     pub(in crate::gatewayapi) attached: Vec<Attached<'a>>,
@@ -33,7 +33,7 @@ impl ListenerParent<'_> {
     }
 }
 
-/// Each Gateway with its ListenerSets behind it, from the oldest to the youngest: who comes first has the port and the name.
+/// Each Gateway followed by its ListenerSets, oldest first. Earlier ones win port and hostname conflicts.
 pub(super) fn find<'a>(view: &View<'a>, gateways: &[GatewayInput<'a>]) -> Vec<ListenerParent<'a>> {
     let mut parents = Vec::with_capacity(gateways.len());
     for (gateway_index, GatewayInput { gateway, .. }) in gateways.iter().enumerate() {

@@ -11,20 +11,20 @@ use crate::ir::infra::{self, ListenerPort, PORTS_OF_THE_PROXY, ProxyListener};
 
 /// The first port that needs no privilege to open.
 const FIRST_UNPRIVILEGED: i32 = 1024;
-/// The last port there is.
+/// The highest port number.
 const LAST: i32 = 65_535;
-/// What is added to a privileged port, and to one that is taken.
+/// The offset added to a port that is privileged or already in use.
 const SHIFT: i32 = 10_000;
 
-/// The ports a fleet exposes so far: each once for what it carries.
+/// The ports a fleet exposes so far, each once per protocol class.
 #[derive(Debug, Default)]
 pub(super) struct Ports {
     open: BTreeSet<(Carrier, i32)>,
-    /// The port that containers open for each port of a listener.
+    /// The container port for each listener port.
     containers: BTreeMap<i32, i32>,
 }
 
-/// What a port carries, as far as one port can carry it once.
+/// A protocol class. A port is exposed at most once for each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Carrier {
     Layer7,
@@ -33,9 +33,9 @@ enum Carrier {
 }
 
 impl Ports {
-    /// The port a proxy opens for a listener's port. In a container a privileged port is shifted, so that opening it needs no
-    /// privilege, and so is one that somebody has already: the Service hides it. Proxies that aren't in our containers open
-    /// the port itself.
+    /// The container port for a listener port. A privileged port is shifted so that binding it needs no privilege, and
+    /// so is a port that is already in use; the Service hides the shift. Proxies that don't run in our containers bind
+    /// the listener port itself.
     pub(super) fn container(&mut self, port: i32, envoy_proxy: Option<&EnvoyProxy>, config: &Config) -> i32 {
         if config.running_on_host || config.infra_remotely_managed || keeps_ports(envoy_proxy) {
             return port;
@@ -71,13 +71,13 @@ impl Ports {
     }
 }
 
-/// Whether containers are to open the ports of listeners as they are.
+/// Whether `useListenerPortAsContainerPort` is set.
 fn keeps_ports(envoy_proxy: Option<&EnvoyProxy>) -> bool {
     let kubernetes = envoy_proxy.and_then(|proxy| proxy.spec.provider.as_ref()?.kubernetes.as_ref());
     kubernetes.is_some_and(|kubernetes| kubernetes.use_listener_port_as_container_port == Some(true))
 }
 
-/// The fault of a listener whose port the proxy has itself, where nothing may shift it.
+/// The fault for a listener on a port that the proxy itself uses, when ports can't be shifted.
 pub(super) fn fault(listener: &Listener, envoy_proxy: Option<&EnvoyProxy>, config: &Config) -> Option<ListenerFault> {
     let Listener { port, protocol, .. } = listener;
     let in_our_containers = !config.running_on_host && !config.infra_remotely_managed;

@@ -1,4 +1,4 @@
-//! TLS of a listener: where it must and must not be set, and the certificates it ends TLS with.
+//! Listener TLS: which protocols require or forbid it, and the certificates used to terminate it.
 
 use std::collections::BTreeSet;
 
@@ -17,16 +17,16 @@ use crate::gatewayapi::secrets::certificates::{self, CERTIFICATE, PRIVATE_KEY};
 use crate::gatewayapi::secrets::sds::{self, SDS_SECRET_TYPE};
 use crate::ir::tls::TlsCertificate;
 
-/// What a listener ends TLS with.
+/// The certificates a listener terminates TLS with.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Termination {
     /// Its certificates, in the order they are referred to.
     pub(super) certificates: Vec<TlsCertificate>,
-    /// The DNS names of the certificates that can be looked into.
+    /// The DNS names of the certificates that can be inspected.
     pub(super) dns_names: Vec<String>,
-    /// Whether a certificate comes from an SDS server, and nobody here can tell what it is for.
+    /// Whether a certificate comes from an SDS server, so that its names are unknown.
     pub(super) opaque: bool,
-    /// The moment (seconds since 1970) from which the answer may be another.
+    /// When (Unix seconds) this result may become stale.
     pub(super) holds_until: Option<i64>,
 }
 
@@ -71,13 +71,13 @@ pub(super) fn check(
     Termination::default()
 }
 
-/// A certificateRef that leads to something to serve.
+/// A resolved certificateRef.
 enum Found<'a> {
     Certificate(ObjectKey, &'a Secret),
     Sds(TlsCertificate),
 }
 
-/// Reads the certificates a listener refers to. It serves with those that are fit.
+/// Reads the certificates a listener refers to. It serves with the valid ones.
 fn terminate(
     view: &View<'_>,
     holder: ReferenceFrom<'_>,
@@ -134,7 +134,7 @@ fn terminate(
     termination
 }
 
-/// What the certificates that were refused mean to the listener, with the path of the first of them.
+/// Combines the rejected certificateRefs into one listener fault, with the path of the first.
 fn refs_fault(refused: Vec<Diagnostic>, none_is_left: bool) -> Option<ListenerFault> {
     let Diagnostic { path, reason: _, message: _, origin, remedy } = refused.first()?.clone();
     let words: Vec<&str> = refused.iter().map(|fault| fault.message.as_str()).collect();
@@ -150,7 +150,7 @@ fn refs_fault(refused: Vec<Diagnostic>, none_is_left: bool) -> Option<ListenerFa
     Some(ListenerFault { condition: ListenerCondition::ResolvedRefs, diagnostic })
 }
 
-/// The earlier of two moments.
+/// The earlier of two times.
 pub(super) fn sooner(one: Option<i64>, other: Option<i64>) -> Option<i64> {
     one.into_iter().chain(other).min()
 }
@@ -159,7 +159,7 @@ fn unfit(message: String) -> Diagnostic {
     Diagnostic::new(FieldPath::root(), INVALID_CERTIFICATE_REF, message)
 }
 
-/// The Secret a certificateRef leads to.
+/// Resolves a certificateRef to its Secret.
 fn secret<'a>(
     view: &View<'a>,
     holder: ReferenceFrom<'_>,

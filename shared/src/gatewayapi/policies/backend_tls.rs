@@ -1,5 +1,5 @@
-//! BackendTLSPolicy: a backend is spoken to by TLS, and its certificate has to be for these names. The policy on the port counts,
-//! or else the one on the whole backend; of several on one place the oldest.
+//! BackendTLSPolicy: TLS to a backend, and the names its certificate must match. A policy on the port takes precedence
+//! over one on the whole backend; among policies with the same target, the oldest wins.
 
 use serde_json::Value;
 
@@ -19,7 +19,7 @@ use crate::gatewayapi::reference_grants::ReferenceFrom;
 use crate::gatewayapi::secrets::upstream_ca;
 use crate::ir::tls::{SubjectAltName, TlsConfig, TlsUpstreamConfig};
 
-/// A backend that somebody refers to, as policies name it.
+/// A referenced backend, as a policy target.
 #[derive(Clone, Copy, Debug)]
 pub struct Target<'b> {
     /// Its kind.
@@ -28,7 +28,7 @@ pub struct Target<'b> {
     pub key: &'b ObjectKey,
     /// The name of the port, where ports have names.
     pub port_name: Option<&'b str>,
-    /// The number of the port, where one is asked for.
+    /// The port number, if the reference has one.
     pub port: Option<i32>,
 }
 
@@ -38,7 +38,7 @@ impl Target<'_> {
     }
 }
 
-/// A policy that can't be enforced: nothing may be sent to what it covers.
+/// A policy that can't be enforced: no traffic may be sent to its targets.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Unenforceable {
     /// The policy.
@@ -47,8 +47,8 @@ pub struct Unenforceable {
     pub fault: Diagnostic,
 }
 
-/// What the policy that counts for a backend asks for; none where it has none. What becomes of it is noted in the `view`, and
-/// of those that have to stand back.
+/// The TLS settings of the policy that applies to a backend; `None` if it has no policy. Records decisions in `view`,
+/// for that policy and for those that lose a conflict with it.
 ///
 /// # Errors
 /// The policy can't be enforced.
@@ -79,7 +79,7 @@ pub fn validation(
     made.map(Some).map_err(|fault| Unenforceable { policy: policy.id.clone(), fault })
 }
 
-/// Whether policies say who may have signed the certificates of a Backend: one on all of it, or one on each of its ports.
+/// Whether policies provide CAs for a Backend: one policy on the whole Backend, or one on each of its ports.
 #[must_use]
 pub fn names_authorities(view: &View<'_>, backend: &ObjectKey, ports: &[i32]) -> bool {
     let attached = attached_by_name(view, TargetKind::Backend, backend);
@@ -93,13 +93,13 @@ pub fn names_authorities(view: &View<'_>, backend: &ObjectKey, ports: &[i32]) ->
     on(None) || (!ports.is_empty() && ports.iter().all(|port| on(Some(&port.to_string()))))
 }
 
-/// What a policy asks for, and nothing of what is left to others.
+/// Translates the policy's own settings, leaving the other TLS settings unset.
 fn read(view: &View<'_>, policy: &Written) -> Result<TlsUpstreamConfig, Diagnostic> {
     let Spec { value, faults } = Spec::<BackendTlsPolicySpec>::of(policy);
     if let Some(fault) = faults.into_iter().next() {
         return Err(fault);
     }
-    // Options are those of other implementations: `explain` says so.
+    // `options` are for other implementations; `explain` reports them.
     let BackendTlsPolicySpec { target_refs: _, validation, options: _ } = value;
     let BackendTlsPolicyValidation { ca_certificate_refs, well_known_ca_certificates, hostname, subject_alt_names } =
         validation;

@@ -1,5 +1,5 @@
-//! What policies that protect something may ask for. A field that isn't known here comes from a newer definition in the cluster: it
-//! may keep somebody out, so it closes what its policy covers, and that is said.
+//! The known fields of policies that protect traffic. An unknown field comes from a newer CRD in the cluster and may
+//! restrict access, so the policy's targets fail closed and this is reported.
 
 use std::fmt;
 
@@ -13,7 +13,7 @@ use crate::diagnostic::Diagnostic;
 pub enum Covered {
     /// Every route.
     Routes,
-    /// Routes of HTTP. Those below it only where the policy is attached to them.
+    /// HTTP routes. Non-HTTP routes only if the policy is attached to them.
     HttpRoutes,
     /// Backends.
     Backends,
@@ -72,7 +72,7 @@ const ENFORCED: &[(WrittenKind, &[&str])] = &[
     (WrittenKind::BackendTlsPolicy, &["targetRefs", "options", "validation"]),
 ];
 
-/// The fields of a policy that nobody here knows.
+/// The fields of a policy that this version doesn't know.
 #[must_use]
 pub fn unknown(policy: &Written) -> Vec<String> {
     let Some((_, known)) = ENFORCED.iter().find(|(kind, _)| *kind == policy.id.kind) else { return Vec::new() };
@@ -80,15 +80,16 @@ pub fn unknown(policy: &Written) -> Vec<String> {
     fields.filter(|(field, _)| !known.contains(&field.as_str())).map(|(field, _)| format!("spec.{field}")).collect()
 }
 
-/// Fields below `spec` that do nothing in Envoy Gateway either. Statuses are the same there and here, so only `explain` tells of them.
+/// Fields below `spec` that have no effect in Envoy Gateway either. Statuses match Envoy Gateway's, so only `explain`
+/// reports them.
 pub const IDLE: &[(WrittenKind, &[&str])] = &[
     (WrittenKind::ClientTrafficPolicy, &["connection.socketBufferLimit"]),
     (WrittenKind::BackendTrafficPolicy, &["connection.socketBufferLimit", "loadBalancer.dynamicModule"]),
-    // Each implementation defines those under its own domain, and there are none under ours.
+    // Each implementation defines options under its own domain, and we define none.
     (WrittenKind::BackendTlsPolicy, &["options"]),
 ];
 
-/// Which of those a policy sets.
+/// The fields without effect that a policy sets.
 pub fn idle(policy: &Written) -> impl Iterator<Item = String> {
     let fields = IDLE.iter().filter(|(kind, _)| *kind == policy.id.kind).flat_map(|(_, fields)| *fields);
     let set = fields.filter(|field| policy.spec.pointer(&format!("/{}", field.replace('.', "/"))).is_some());
@@ -106,7 +107,7 @@ fn without_codec(policy: &Written) -> impl Iterator<Item = String> {
     idle.map(|(index, _)| format!("spec.compressor[{index}]"))
 }
 
-/// Why a policy isn't enforced as it is written, in words; none where it is.
+/// A message explaining why a policy isn't enforced as written; `None` if it is.
 #[must_use]
 pub fn not_enforced(policy: &Written) -> Option<String> {
     let unknown = unknown(policy);
@@ -117,7 +118,7 @@ pub fn not_enforced(policy: &Written) -> Option<String> {
     (!unknown.is_empty()).then(|| format!("{}: not known to this version, so {consequence}", unknown.join(", ")))
 }
 
-/// All that a policy of `kind` may cover.
+/// The widest scope that a policy of `kind` can cover.
 const fn most(kind: WrittenKind) -> Covered {
     match kind {
         WrittenKind::BackendTlsPolicy => Covered::Backends,
@@ -125,7 +126,7 @@ const fn most(kind: WrittenKind) -> Covered {
     }
 }
 
-/// Something that a policy asks for, isn't enforced, and closes what it covers.
+/// A policy setting that isn't enforced and so closes the policy's targets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Closing {
     /// The policy.
@@ -134,12 +135,12 @@ pub struct Closing {
     pub field: String,
     /// What is closed.
     pub covered: Covered,
-    /// What is wrong with it; none where nobody here knows.
+    /// The fault; `None` if the field is unknown.
     pub fault: Option<Box<Diagnostic>>,
 }
 
 impl Closing {
-    /// What a fault of a policy closes.
+    /// The closing caused by a fault of a policy.
     #[must_use]
     pub fn because_of(policy: &WrittenId, covered: Covered, fault: &Diagnostic) -> Self {
         let field = fault.path.to_string();
@@ -157,7 +158,7 @@ impl fmt::Display for Closing {
     }
 }
 
-/// What of a policy closes something because nobody here knows it.
+/// The closings caused by a policy's unknown fields.
 #[must_use]
 pub fn closings(policy: &Written) -> Vec<Closing> {
     let covered = most(policy.id.kind);

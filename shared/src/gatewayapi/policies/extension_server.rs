@@ -1,4 +1,5 @@
-//! Policies of kinds that only extension servers know. All that are attached count, and servers get them with what they are on.
+//! Policies of kinds defined by extension servers. All attached ones apply, and are passed to the servers along with
+//! their targets.
 
 use crate::api::written::Written;
 use crate::config::Config;
@@ -12,7 +13,7 @@ use crate::gatewayapi::policies::attachment::decision::{PolicyDecision, reason};
 use crate::gatewayapi::policies::attachment::spec::INVALID;
 use crate::ir::route::extension_ref::UnstructuredRef;
 
-/// Whether a server takes an object for a policy.
+/// Whether any extension server registers the object's kind as a policy.
 fn is_policy(config: &Config, object: &Written) -> bool {
     config.extension_servers.iter().any(|server| server.has_policies(object.id.group_kind()))
 }
@@ -28,7 +29,7 @@ pub struct OnRoute<'a> {
 }
 
 impl<'a> OnRoute<'a> {
-    /// Looks them up.
+    /// Looks up the policies attached to the route.
     #[must_use]
     pub fn find(view: &View<'a>, route: Holder<'_>) -> Self {
         if view.config().extension_servers.iter().all(|server| server.policies.is_empty()) {
@@ -39,7 +40,7 @@ impl<'a> OnRoute<'a> {
         Self { attached }
     }
 
-    /// Those that servers get with a rule: the ones on the rule before the ones on the whole route.
+    /// The policies passed to servers with a rule: those on the rule, then those on the whole route.
     #[must_use]
     pub fn of_rule(&self, rule: Option<&str>) -> Vec<UnstructuredRef> {
         let on_rule = self.attached.iter().filter(|it| it.section.is_some() && it.section == rule);
@@ -47,7 +48,7 @@ impl<'a> OnRoute<'a> {
         on_rule.chain(on_all).map(|it| it.policy.into()).collect()
     }
 
-    /// What became of each under each parent. `names` are those of all rules.
+    /// The decision for each policy under each parent. `names` are the names of all rules.
     #[must_use]
     pub fn decisions(
         &self,
@@ -80,8 +81,8 @@ impl<'a> OnRoute<'a> {
     }
 }
 
-/// The policies that servers get with `listener` of a Gateway, or of a ListenerSet that it takes: the ones on the listener before
-/// the ones on the Gateway.
+/// The policies passed to servers with `listener` of a Gateway or of an attached ListenerSet: those on the listener,
+/// then those on the Gateway.
 pub(in crate::gatewayapi) fn on_listener(
     view: &View<'_>,
     gateway: &ListenerParent<'_>,
@@ -93,7 +94,7 @@ pub(in crate::gatewayapi) fn on_listener(
     on_it.chain(policies().filter(|it| it.section.is_none())).map(|it| it.policy.into()).collect()
 }
 
-/// The policies on Gateways and their listeners, each once, and what became of them.
+/// The policies on Gateways and their listeners, deduplicated, and their decisions.
 pub(in crate::gatewayapi) fn on_gateways(
     view: &View<'_>,
     parents: &[ListenerParent<'_>],

@@ -1,4 +1,4 @@
-//! Policies: which are attached to what, which of several count, and what becomes of what isn't enforced.
+//! Policies: attachment, precedence, and the handling of settings that aren't enforced.
 
 pub mod attachment;
 pub mod backend_tls;

@@ -1,5 +1,5 @@
-//! EnvoyPatchPolicy: changes to the finished configuration of a fleet. Unlike other policies all of them count, in the order of
-//! their priorities.
+//! EnvoyPatchPolicy: patches to the finished configuration of a fleet. Unlike other policies, all of them apply, in
+//! priority order.
 
 use std::sync::Arc;
 
@@ -21,30 +21,30 @@ use crate::ir::patch::{EnvoyPatchPolicy, EnvoyPatchPolicyStatus, JsonPatchConfig
 use crate::reading::read;
 use crate::status::{fails, holds};
 
-/// The reason of a policy while all of its kind are off.
+/// The condition reason while EnvoyPatchPolicies are disabled.
 const DISABLED: &str = "Disabled";
 
-/// What the policies about one fleet come to.
+/// The translated patch policies of one fleet.
 #[derive(Debug, Default)]
 pub(in crate::gatewayapi) struct Patches {
     /// In the order in which they are applied.
     pub(in crate::gatewayapi) policies: Vec<EnvoyPatchPolicy>,
-    /// What became of each.
+    /// The decision for each policy.
     pub(in crate::gatewayapi) decisions: Vec<PolicyDecision>,
 }
 
-/// A policy that names something of a fleet.
+/// A policy that targets a fleet's Gateway or GatewayClass.
 struct Found<'p> {
     policy: &'p Written,
-    /// Where it is told of it.
+    /// The ancestor that its status is reported under.
     place: ParentReference,
     /// Why it can't be attached there.
     refusal: Option<&'static str>,
-    /// Whether the fleet knows of it.
+    /// Whether it is included in the fleet's IR.
     is_here: bool,
 }
 
-/// The patches of a fleet of Gateways of this class; `merged` says whether it is that of all of them.
+/// The patches for a fleet of Gateways of this class; `merged` is whether all the class's Gateways share the fleet.
 pub(in crate::gatewayapi) fn of_fleet(
     view: &View<'_>,
     class: &str,
@@ -84,7 +84,7 @@ pub(in crate::gatewayapi) fn of_fleet(
     patches
 }
 
-/// The policies, by priority and then from the oldest to the youngest.
+/// The policies, by priority and then oldest first.
 fn found<'a>(view: &View<'a>, class: &str, merged: bool, gateways: &[Arc<Gateway>]) -> Vec<Found<'a>> {
     let class = ObjectKey::cluster(class);
     let named = |kind: TargetKind, key: &ObjectKey| {
@@ -109,7 +109,7 @@ fn found<'a>(view: &View<'a>, class: &str, merged: bool, gateways: &[Arc<Gateway
         let place = || ancestor(Gateway::KIND, &key, None);
         named(TargetKind::Gateway, &key).into_iter().for_each(|policy| add(policy, place(), None, true));
         let refusal = Some("Gateways of this class aren't merged, so name a Gateway");
-        // A Gateway by the wrong kind.
+        // Policies that name this Gateway but with kind GatewayClass.
         let of_kind = named(TargetKind::GatewayClass, &ObjectKey::cluster(&key.name)).into_iter();
         of_kind
             .filter(|policy| policy.id.key.namespace == key.namespace)
@@ -132,7 +132,7 @@ fn patch(written: &EnvoyJsonPatchConfig) -> JsonPatchConfig {
     JsonPatchConfig { r#type: r#type.to_string(), name: name.clone(), operation: operation.into() }
 }
 
-/// The policy as the IR names it, with what is said of it so far; the words are those of its status.
+/// The policy's IR identity and its status so far; the messages are left to the object's own status.
 fn status(view: &View<'_>, policy: &Written, decision: &PolicyDecision) -> EnvoyPatchPolicyStatus {
     let generation = policy.metadata.generation;
     let accepted = match decision.faults.first() {

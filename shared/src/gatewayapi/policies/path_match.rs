@@ -1,4 +1,4 @@
-//! How policies compare paths, as the IR has it: with the whole `:path`, which ends with the query.
+//! Translates the path matches of policies to the IR, where they match the whole `:path`, including the query.
 
 use crate::api::gateway_api::http_route::PathMatchType;
 use crate::api::security_policy::authorization::PathMatch;
@@ -6,10 +6,10 @@ use crate::ir::route::string_match::StringMatch;
 use crate::values::RegularExpression;
 use crate::values::regular_expression::of_path;
 
-/// The comparison.
+/// Translates a path match.
 ///
 /// # Errors
-/// In words, where it is no expression that Envoy takes.
+/// A message, if Envoy wouldn't accept the expression.
 pub(super) fn path_match(written: &PathMatch, strict: bool) -> Result<StringMatch, String> {
     let PathMatch { r#type, value, invert } = written;
     let made = StringMatch { invert: *invert, ..StringMatch::default() };

@@ -1,4 +1,4 @@
-//! How policies compare strings, as the IR has it.
+//! Translates the string matches of policies to the IR.
 
 use crate::api::string_match::{StringMatch as Written, StringMatchType};
 use crate::diagnostic::{Diagnostic, FieldPath};
@@ -6,10 +6,10 @@ use crate::gatewayapi::policies::attachment::spec::INVALID;
 use crate::ir::route::string_match::StringMatch;
 use crate::values::RegularExpression;
 
-/// The comparison; `name` is that of the thing compared, where it needs one. Without a type a string is compared whole.
+/// Translates a string match; `name` names the matched item, if needed. The default type is exact.
 ///
 /// # Errors
-/// An expression that Envoy would refuse; the path begins at the comparison.
+/// A regular expression that Envoy would reject; the path is relative to the match.
 pub(super) fn string_match(name: &str, written: &Written) -> Result<StringMatch, Diagnostic> {
     let Written { r#type, value } = written;
     let text = || Some(value.clone());
@@ -28,7 +28,7 @@ pub(super) fn string_match(name: &str, written: &Written) -> Result<StringMatch,
     })
 }
 
-/// The comparisons in the list `field`; those that can't be used are told to `refused`.
+/// Translates the matches in the list `field`; invalid ones are reported to `refused`.
 pub(super) fn string_matches(
     field: &'static str,
     name: &str,

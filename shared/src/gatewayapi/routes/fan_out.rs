@@ -6,19 +6,19 @@ use crate::gatewayapi::decision::RulePolicies;
 use crate::gatewayapi::routes::rules::{RuleRoutes, status};
 use crate::ir::route::http::HttpRoute as IrRoute;
 
-/// What policies make of the rules at a listener.
+/// The effect of policies on a route's rules at one listener.
 #[derive(Clone, Debug, Default)]
 pub struct Policies<'r> {
     /// The rules that are closed there.
     pub closed: Vec<usize>,
-    /// For each rule the policies that count for it; empty where no rule has any.
+    /// The effective policies of each rule; empty if no rule has any.
     pub counting: &'r [RulePolicies],
     /// The rules whose clusters aren't shared there.
     pub apart: Vec<usize>,
 }
 
 impl Policies<'_> {
-    /// Whether both make the same of every rule.
+    /// Whether both have the same effect on every rule.
     fn are(&self, other: &Self) -> bool {
         let same = |one: &RulePolicies, other: &RulePolicies| {
             one.len() == other.len() && one.iter().zip(other).all(|(one, other)| Arc::ptr_eq(one, other))
@@ -31,18 +31,18 @@ impl Policies<'_> {
     }
 }
 
-/// Makes the routes of one parentRef, listener after listener. What doesn't depend on the listener is made once and
+/// Builds the IR routes of one parentRef for each listener. Routes that don't depend on the listener are built once and
 /// shared.
 #[derive(Debug)]
 pub struct FanOut<'r> {
-    /// What each rule became.
+    /// The translated rules.
     rules: &'r [RuleRoutes],
     /// Whether a redirect goes to the listener's port.
     needs_port: bool,
     made: Vec<Made<'r>>,
 }
 
-/// What was made for one listener.
+/// The IR routes built for one listener, kept for reuse.
 #[derive(Debug)]
 struct Made<'r> {
     hostnames: Vec<String>,
@@ -51,7 +51,7 @@ struct Made<'r> {
 }
 
 impl<'r> FanOut<'r> {
-    /// For the routes of these rules, without hostnames.
+    /// A fan-out for these rules, whose IR routes have no hostnames yet.
     #[must_use]
     pub fn new(rules: &'r [RuleRoutes]) -> Self {
         let mut routes = rules.iter().flat_map(|rule| &rule.routes);
@@ -59,8 +59,8 @@ impl<'r> FanOut<'r> {
         Self { rules, needs_port, made: Vec::new() }
     }
 
-    /// The routes for `hostnames` on a listener with this port, hostname after hostname. Those of rules that are closed there
-    /// answer 500.
+    /// The routes for `hostnames` on a listener with this port, grouped by hostname. Routes of closed rules respond
+    /// with 500.
     pub fn on(&mut self, hostnames: &[String], port: i32, policies: Policies<'r>) -> Vec<Arc<IrRoute>> {
         if self.needs_port {
             return self.make(hostnames, port, &policies);
@@ -76,7 +76,7 @@ impl<'r> FanOut<'r> {
     fn make(&self, hostnames: &[String], port: i32, policies: &Policies<'_>) -> Vec<Arc<IrRoute>> {
         let mut routes = Vec::with_capacity(hostnames.len() * self.rules.len());
         for hostname in hostnames {
-            // Envoy takes statistics tags apart at dots.
+            // Envoy splits stat names into tags at dots.
             let suffix = hostname.replace('.', "_");
             let hostname: Arc<str> = Arc::from(hostname.as_str());
             let rules = self.rules.iter().enumerate();
@@ -108,7 +108,7 @@ impl<'r> FanOut<'r> {
     }
 }
 
-/// Where a redirect without port goes: the well-known port of its scheme, or the listener's.
+/// The default port of a redirect: the well-known port of its scheme, or else the listener's.
 fn redirect_port(scheme: Option<&str>, listener: i32) -> u32 {
     match scheme {
         Some(scheme) if scheme.eq_ignore_ascii_case("http") => 80,

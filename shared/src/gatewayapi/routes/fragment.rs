@@ -1,4 +1,4 @@
-//! One route, whatever its kind → everything decided about it.
+//! Translates one route of any kind into its fragment.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::gatewayapi::policies::extension_server::OnRoute;
 use crate::gatewayapi::policies::routing::Routing;
 use crate::gatewayapi::routes::scope::Scope;
 
-/// A route, as far as its parents ask.
+/// The parts of a route that are needed to attach it to its parents.
 #[derive(Clone, Copy, Debug)]
 pub struct Attaching<'r> {
     /// Its kind.
@@ -29,30 +29,29 @@ pub struct Attaching<'r> {
     pub metadata: &'r ObjectMeta,
     /// Its parents.
     pub parents: &'r [ParentReference],
-    /// Its hostnames; none means those of the listener.
+    /// Its hostnames; if empty, the listener's hostname applies.
     pub hostnames: &'r [String],
-    /// Its rules, by name where they have one.
+    /// The name of each rule, if it has one.
     pub rules: &'r [Option<&'r str>],
 }
 
-/// What the rules of one route became under one Gateway.
+/// The rules of one route, translated for one Gateway.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Rules<T> {
-    /// What doesn't depend on the listener.
+    /// The listener-independent result.
     pub pieces: T,
-    /// What is wrong. Paths begin at the route.
+    /// The faults, with paths relative to the route.
     pub faults: Vec<RouteFault>,
     /// The rules that aren't accepted, by index, in order.
     pub dropped: Vec<usize>,
 }
 
-/// The rules of a route as they are made for one Gateway and one way to reach backends there.
+/// A route's rules as translated for one Gateway and one set of routing types.
 type Made<'v, T> = (Option<&'v Arc<GatewayContext>>, Routing, Rules<T>);
 
-/// The decisions about a route, and the pieces of IR it became. The route meets each of its parents; `rules` are made
-/// once for each Gateway, since it is the Gateway's EnvoyProxy they depend on, and each way to reach backends there; `place`
-/// puts them on the listeners of one Gateway that are attached and ready, and tells what keeps them off one: that takes the
-/// place of all other faults.
+/// Translates a route into its decisions and IR, by attaching it to each of its parents. `rules` runs once for each
+/// Gateway (rules depend on its EnvoyProxy) and set of routing types. `place` puts the result on that Gateway's
+/// attached and ready listeners, or returns the fault that prevents this, which replaces all other faults.
 pub fn fragment<'a, T>(
     view: &View<'a>,
     route: &Attaching<'_>,
@@ -134,7 +133,7 @@ pub fn fragment<'a, T>(
     }
 }
 
-/// Takes a route without a usable rule off every listener that was open to it.
+/// Detaches a route without a usable rule from every listener that allowed it.
 fn turn_away(decisions: &mut [ListenerDecision]) {
     for decision in decisions.iter_mut().filter(|decision| is_allowed(&decision.outcome)) {
         decision.outcome = ListenerOutcome::NoUsableRule;
@@ -142,7 +141,8 @@ fn turn_away(decisions: &mut [ListenerDecision]) {
     }
 }
 
-/// What became of the policies on backends. Where the route itself refers to these, that holds for each of its parents.
+/// The decisions about policies on backends. A decision whose ancestor is the route itself is repeated for each of the
+/// route's parents.
 fn of_backends(found: Vec<PolicyDecision>, kind: RouteKind, parents: &[ParentDecision]) -> Vec<PolicyDecision> {
     let mut decisions = Vec::with_capacity(found.len());
     for decision in found {
@@ -160,7 +160,8 @@ fn of_backends(found: Vec<PolicyDecision>, kind: RouteKind, parents: &[ParentDec
     decisions
 }
 
-/// Notes on every listener that takes the route which policies count for its rules there, and which of them are closed.
+/// Records, for every listener the route is attached to, the effective policies of its rules and which rules are
+/// closed.
 fn apply(
     decisions: &mut [ListenerDecision],
     gateway: Option<&GatewayContext>,
@@ -175,7 +176,7 @@ fn apply(
     }
 }
 
-/// Whether a listener takes the route, whatever its hostnames.
+/// Whether a listener allows the route, ignoring hostnames.
 const fn is_allowed(outcome: &ListenerOutcome) -> bool {
     matches!(outcome, ListenerOutcome::Attached { .. } | ListenerOutcome::NoHostname { .. })
 }

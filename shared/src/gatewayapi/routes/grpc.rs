@@ -7,9 +7,9 @@ use crate::gatewayapi::routes::rules::matches::{RequestMatch, expression, header
 use crate::ir::route::http::HttpRoute as IrRoute;
 use crate::ir::route::string_match::StringMatch;
 
-/// Every name of a service, with its package.
+/// Matches any service name, including its package.
 const ANY_SERVICE: &str = r"(?i)\.?[a-z_][a-z_0-9]*(\.[a-z_][a-z_0-9]*)*";
-/// Every name of a method.
+/// Matches any method name.
 const ANY_METHOD: &str = "[A-Za-z_][A-Za-z_0-9]*";
 
 impl RequestMatch for GrpcRouteMatch {
@@ -32,7 +32,7 @@ impl RequestMatch for GrpcRouteMatch {
     }
 }
 
-/// Asks for this service and this method.
+/// Adds an exact match on service and method.
 fn equal(route: &mut IrRoute, service: Option<String>, method: Option<String>) {
     let none = StringMatch::default();
     match (service, method) {
@@ -40,7 +40,7 @@ fn equal(route: &mut IrRoute, service: Option<String>, method: Option<String>) {
             route.path_match = Some(StringMatch { exact: Some(format!("/{service}/{method}")), ..none });
         }
         (Some(service), None) => route.path_match = Some(StringMatch { prefix: Some(format!("/{service}")), ..none }),
-        // A path can't be compared by its end; the header that holds it can.
+        // Path matches don't support suffixes, but a match on the `:path` header does.
         (None, Some(method)) => {
             let (name, suffix) = (":path".to_owned(), Some(format!("/{method}")));
             route.header_matches.push(StringMatch { name, suffix, ..none });
@@ -49,7 +49,7 @@ fn equal(route: &mut IrRoute, service: Option<String>, method: Option<String>) {
     }
 }
 
-/// Asks for a service and a method that match these expressions.
+/// Adds a regular expression match on service and method.
 fn alike(route: &mut IrRoute, service: Option<String>, method: Option<String>) -> Result<(), RouteFault> {
     if service.is_none() && method.is_none() {
         return Ok(());
@@ -58,7 +58,7 @@ fn alike(route: &mut IrRoute, service: Option<String>, method: Option<String>) -
         None => Ok(any.to_owned()),
         Some(name) => {
             expression(&name, || FieldPath::field(field))?;
-            // Alternatives end where the name does.
+            // Group alternations so that they don't extend beyond the name.
             Ok(if name.contains('|') { format!("(?:{name})") } else { name })
         }
     };

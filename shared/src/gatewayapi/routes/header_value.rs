@@ -1,12 +1,12 @@
-//! Whether a text can be the value of a header: printable ASCII, words separated by one blank or tab (RFC 7230), and
-//! commands that Envoy can fill in.
+//! Validates header values: printable ASCII, words separated by one space or tab (RFC 7230), and valid Envoy command
+//! operators.
 
 use crate::values::SubstitutionFormat;
 
-/// The value of the header `name`.
+/// Validates `value` for the header `name`.
 ///
 /// # Errors
-/// Why it can't be one, and what to write.
+/// Why it is invalid, and how to fix it.
 pub fn header_value(name: &str, value: &str) -> Result<SubstitutionFormat, String> {
     if !is_text(value) {
         return Err(format!(
@@ -16,7 +16,7 @@ pub fn header_value(name: &str, value: &str) -> Result<SubstitutionFormat, Strin
     SubstitutionFormat::new(value).map_err(|fault| format!("{value:?} can't be the value of header {name}: {fault}"))
 }
 
-/// What was probably meant by a value with a percent sign, which has to be written twice where it is one.
+/// Suggests a fix for a value with a single percent sign: a literal one must be written as `%%`.
 #[must_use]
 pub fn meant(value: &str) -> Option<String> {
     let doubled = value.replace('%', "%%");

@@ -1,11 +1,11 @@
-//! Whether a hostname is one that can be rewritten or redirected to.
+//! Validates the hostnames of rewrites and redirects.
 
 use std::net::IpAddr;
 
 /// The longest a label may be.
 const MAX_LABEL: usize = 63;
 
-/// Why `hostname` can't be the name of a host, if so.
+/// Why `hostname` is invalid, if it is.
 #[must_use]
 pub fn fault(hostname: &str) -> Option<String> {
     if !is_subdomain(hostname) {
@@ -20,7 +20,7 @@ pub fn fault(hostname: &str) -> Option<String> {
     }
 }
 
-/// A DNS subdomain as RFC 1123 and Kubernetes have it.
+/// Whether `name` is a DNS subdomain as defined by RFC 1123 and Kubernetes.
 #[must_use]
 pub fn is_subdomain(name: &str) -> bool {
     let alphanumeric = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
@@ -38,7 +38,7 @@ pub fn is_ip_address(text: &str) -> bool {
     ip_address(text).is_some()
 }
 
-/// The IP address a text is; a zone (`fe80::1%eth0`) is left out.
+/// Parses an IP address, dropping any zone (`fe80::1%eth0`).
 #[must_use]
 pub fn ip_address(text: &str) -> Option<IpAddr> {
     match text.split_once('%') {

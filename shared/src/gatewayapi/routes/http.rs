@@ -1,4 +1,4 @@
-//! One HTTPRoute or GRPCRoute → everything decided about it.
+//! Translates one HTTPRoute or GRPCRoute into its fragment.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::gatewayapi::routes::fragment::{Attaching, fragment};
 use crate::gatewayapi::routes::rules::matches::RequestMatch;
 use crate::gatewayapi::routes::rules::{rules, shared_clusters};
 
-/// The decisions about a route, and the pieces of IR it became.
+/// Translates a route into its decisions and IR.
 #[must_use]
 pub fn request_route<M: RequestMatch>(view: &View<'_>, kind: RouteKind, route: &Arc<RequestRoute<M>>) -> RouteFragment
 where

@@ -29,19 +29,19 @@ pub fn route_name(kind: RouteKind, key: &ObjectKey) -> String {
 pub struct Forwarding {
     /// The destination.
     pub destination: Arc<RouteDestination>,
-    /// The one it has instead where clusters are shared.
+    /// The destination to use instead when clusters are shared.
     pub shared: Option<Shared>,
 }
 
-/// The backends of all `rules` as one destination. Below HTTP nobody could be told that a backend can't be used, so such
-/// a backend is left out, and whatever is wrong with it speaks through `ResolvedRefs`.
+/// The backends of all `rules` as one destination. Layer 4 has no way to send an error response, so an unusable backend
+/// is left out and its fault is reported in `ResolvedRefs`.
 #[must_use]
 pub fn forwarding<'r>(
     scope: &Scope<'_, '_>,
     rules: impl Iterator<Item = &'r [BackendRef]>,
     metadata: &Arc<ResourceMetadata>,
 ) -> Rules<Forwarding> {
-    // No single rule has the destination: Envoy Gateway says that by -1.
+    // The destination belongs to no single rule, which Envoy Gateway writes as -1.
     let name = format!("{}/rule/-1", route_name(scope.kind, scope.route));
     let mut settings = Vec::new();
     let mut clusters = Vec::new();
@@ -67,7 +67,7 @@ pub fn forwarding<'r>(
             }
         }
     }
-    // A listener below HTTP leads to one cluster.
+    // A layer 4 listener forwards to a single cluster.
     if all.len() > 1 {
         clusters.fill(None);
     }
@@ -82,15 +82,15 @@ pub fn forwarding<'r>(
     Rules { pieces: Forwarding { destination: Arc::new(destination), shared }, faults, dropped: Vec::new() }
 }
 
-/// Whether both lead to the same port of the same object.
+/// Whether both refer to the same port of the same object.
 fn is_same(one: &BackendRef, other: &BackendRef) -> bool {
     let place = |it: &BackendRef| (it.group.clone(), it.kind.clone(), it.name.clone(), it.namespace.clone(), it.port);
     place(one) == place(other)
 }
 
-/// Puts what `make` gives for a listener, the names attached there and the destination on every listener that is attached
-/// and ready. A route that is closed keeps its place, and its destination leads nowhere; one that proxies refuse has none, and why
-/// is what it gives.
+/// Sets the IR route of every attached and ready listener to the result of `make` for that listener, its hostnames and
+/// the destination. A closed route keeps its position, with an empty destination. A route that proxies rejected gets no
+/// IR, and the reason is returned.
 pub fn place(
     metadata: &ObjectMeta,
     gateway: Option<&GatewayContext>,
@@ -106,7 +106,7 @@ pub fn place(
         if let ListenerOutcome::Attached { hostnames, listener_ready: true, routes: _, layer4 } = &mut decision.outcome
             && let Some(context) = contexts.iter().find(|context| context.ir_name == decision.ir_name)
         {
-            // Clients that can't be treated as a policy wants aren't let in.
+            // Admit no clients if their ClientTrafficPolicy can't be enforced.
             if decision.closed.iter().any(|closed| closed.because.policy.kind == WrittenKind::ClientTrafficPolicy) {
                 continue;
             }

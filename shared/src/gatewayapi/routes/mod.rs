@@ -1,4 +1,4 @@
-//! One route and what it looks up → its decisions and its pieces of IR.
+//! Translates one route, and the objects it looks up, into decisions and IR.
 
 pub mod fan_out;
 pub mod filters;

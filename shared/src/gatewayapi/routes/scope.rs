@@ -1,4 +1,4 @@
-//! What every step of translating one rule can see: the route it belongs to, and the Gateway it is for.
+//! The context for translating a rule: its route, and the Gateway it is translated for.
 
 use std::sync::Arc;
 
@@ -16,19 +16,19 @@ use crate::gatewayapi::reference_grants::ReferenceFrom;
 /// One route under one Gateway.
 #[derive(Clone, Copy, Debug)]
 pub struct Scope<'s, 'a> {
-    /// How other objects are reached.
+    /// Access to other objects.
     pub view: &'s View<'a>,
     /// The kind of the route.
     pub kind: RouteKind,
     /// The route.
     pub route: &'s ObjectKey,
-    /// The Gateway whose listeners take it; `None` where no listener does, and only faults are wanted.
+    /// The Gateway whose listeners allow the route; `None` if no listener does and only faults are needed.
     pub gateway: Option<&'s Arc<GatewayContext>>,
-    /// How policies want backends to be reached.
+    /// The routing types set by policies.
     pub routing: &'s Routing,
-    /// The policies that extension servers get with it.
+    /// The policies that are sent to extension servers with the route.
     pub extension_policies: &'s OnRoute<'a>,
-    /// The rule that is being made; none for what belongs to the whole route.
+    /// The index of the rule being translated; `None` for the route as a whole.
     pub rule: Option<usize>,
 }
 
@@ -39,26 +39,26 @@ impl<'s> Scope<'s, '_> {
         self.gateway.and_then(|gateway| gateway.envoy_proxy.as_deref()).map(|proxy| &proxy.spec)
     }
 
-    /// The same for one of its rules.
+    /// This scope, narrowed to one rule.
     #[must_use]
     pub const fn of_rule(&self, rule: usize) -> Self {
         Self { rule: Some(rule), ..*self }
     }
 
-    /// How this rule's backends are reached, as far as policies say it.
+    /// The routing type that policies set for this rule, if any.
     fn routing_type(&self) -> Option<RoutingType> {
         let of_rule = self.rule.and_then(|rule| self.routing.rules.get(rule));
         of_rule.copied().unwrap_or(self.routing.route)
     }
 
-    /// Whether a policy below the Gateway has the backends of this rule reached otherwise than the Gateway wants.
+    /// Whether a policy below the Gateway level gives this rule a different routing type than the Gateway's.
     #[must_use]
     pub fn is_routed_apart(&self) -> bool {
         let otherwise = Referrer { routing_type: self.routing.default, ..self.referrer() };
         otherwise.routes_to_services() != self.referrer().routes_to_services()
     }
 
-    /// The route as somebody who refers to backends.
+    /// The route as a referrer of backends.
     #[must_use]
     pub fn referrer(&self) -> Referrer<'s> {
         Referrer {

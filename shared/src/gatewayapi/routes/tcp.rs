@@ -1,4 +1,4 @@
-//! One TCPRoute → everything decided about it.
+//! Translates one TCPRoute into its fragment.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::gatewayapi::routes::fragment::{Attaching, fragment};
 use crate::gatewayapi::routes::layer4;
 use crate::ir::listener::tcp::{TcpRoute as IrRoute, Tls, TlsInspectorConfig};
 
-/// The decisions about a route, and the pieces of IR it became. It has one rule, or it isn't accepted.
+/// Translates a route into its decisions and IR. It must have exactly one rule to be accepted.
 #[must_use]
 pub fn tcp_route(view: &View<'_>, route: &Arc<TcpRoute>) -> RouteFragment {
     let key = route.key();
@@ -35,7 +35,8 @@ pub fn tcp_route(view: &View<'_>, route: &Arc<TcpRoute>) -> RouteFragment {
         |scope| layer4::forwarding(scope, backend_refs(), &of_rule),
         |forwarding, gateway, listeners| {
             layer4::place(&route.metadata, gateway, listeners, forwarding, |listener, _, destination| {
-                // Where TLS ends here, connections for the names of other listeners are none of this one's.
+                // A listener that terminates TLS matches on SNI, so that it doesn't take connections meant for other
+                // listeners.
                 let snis = listener.listener.hostname.clone().filter(|_| listener.terminates_tls());
                 Some(Layer4Route::Tcp(Arc::new(IrRoute {
                     name: layer4::route_name(RouteKind::Tcp, &key),

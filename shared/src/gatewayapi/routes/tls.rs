@@ -1,4 +1,4 @@
-//! One TLSRoute → everything decided about it: connections by the server name they ask for.
+//! Translates one TLSRoute, which routes connections by SNI, into its fragment.
 
 use std::sync::Arc;
 
@@ -16,12 +16,11 @@ use crate::ir::listener::tcp::{TcpRoute, Tls, TlsInspectorConfig};
 /// Where the connections of a route go.
 struct ByName {
     forwarding: Forwarding,
-    /// Whether a backend is found by the server name, which Envoy knows only where it doesn't end TLS itself.
+    /// Whether a backend is resolved from the SNI (a dynamic resolver), which only works with TLS passthrough.
     by_server_name: bool,
 }
 
-/// The decisions about a route, and the pieces of IR it became. Its rules match nothing, so their backends are taken
-/// together.
+/// Translates a route into its decisions and IR. Its rules have no matches, so their backends are combined.
 #[must_use]
 pub fn tls_route(view: &View<'_>, route: &Arc<TlsRoute>) -> RouteFragment {
     let key = route.key();
@@ -70,7 +69,7 @@ pub fn tls_route(view: &View<'_>, route: &Arc<TlsRoute>) -> RouteFragment {
     )
 }
 
-/// A backend found by the server name has to be the only one: otherwise none is used.
+/// A dynamic resolver must be the only backend; otherwise no backend is used.
 fn judge(rules: Rules<Forwarding>) -> Rules<ByName> {
     let Rules { pieces: mut forwarding, mut faults, dropped } = rules;
     let destination = &mut forwarding.destination;

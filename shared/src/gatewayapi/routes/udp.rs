@@ -1,4 +1,4 @@
-//! One UDPRoute → everything decided about it.
+//! Translates one UDPRoute into its fragment.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::gatewayapi::routes::fragment::{Attaching, fragment};
 use crate::gatewayapi::routes::layer4;
 use crate::ir::listener::udp::UdpRoute as IrRoute;
 
-/// The decisions about a route, and the pieces of IR it became. It has one rule, or it isn't accepted.
+/// Translates a route into its decisions and IR. It must have exactly one rule to be accepted.
 #[must_use]
 pub fn udp_route(view: &View<'_>, route: &Arc<UdpRoute>) -> RouteFragment {
     let key = route.key();

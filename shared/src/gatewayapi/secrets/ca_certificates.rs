@@ -1,4 +1,4 @@
-//! Certificates of authorities, by the references of whoever has to trust them.
+//! Resolves `caCertificateRefs` to CA certificates.
 
 use crate::api::gateway_api::references::ObjectReference;
 use crate::api::kubernetes::config_map::ConfigMap;
@@ -12,11 +12,11 @@ use crate::gatewayapi::secrets::pem_blocks;
 use crate::gatewayapi::secrets::sds::{self, SDS_SECRET_TYPE};
 use crate::ir::tls::SdsConfig;
 
-/// The key the certificates are found under, and the one that is tried after it.
+/// The data keys that hold the certificates, in order of preference.
 const KEYS: [&str; 2] = ["ca.crt", "tls.crt"];
 const INVALID_REF: &str = "InvalidCACertificateRef";
 
-/// What to trust.
+/// The CAs to trust.
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::gatewayapi) enum Authorities {
     /// Certificates in PEM form, one after the other.
@@ -25,10 +25,10 @@ pub(in crate::gatewayapi) enum Authorities {
     Sds(SdsConfig),
 }
 
-/// Reads what `references`, made by `from`, lead to.
+/// Resolves `references`, made by `from`.
 ///
 /// # Errors
-/// The first reference that can't be used; the path begins at the list.
+/// The first invalid reference; the path starts at the list.
 pub(in crate::gatewayapi) fn read(
     view: &View<'_>,
     from: ReferenceFrom<'_>,
@@ -83,7 +83,8 @@ pub(in crate::gatewayapi) fn read(
     }
 }
 
-/// Whether Envoy can load them: one that it can't read makes it refuse all, and the backend or listener with them.
+/// Checks that Envoy can load the bundle: one unparsable certificate makes it reject all of them, along with the
+/// backend or listener.
 fn check(bundle: &str) -> Result<(), String> {
     let blocks = pem_blocks::all_blocks(bundle.as_bytes())?;
     if blocks.is_empty() {

@@ -1,7 +1,7 @@
-//! Serving certificates out of Secrets: the whole chain must be readable and valid now, and the key must belong to it.
+//! Serving certificates from Secrets: the whole chain must parse and be valid now, and the key must match it.
 //!
-//! A chain is refused as a whole: with one member missing, Envoy would refuse it, and everything pushed along with it
-//! (design §6 rule 15).
+//! A chain is rejected as a whole: with one certificate missing, Envoy would reject it and everything pushed along with
+//! it (design §6 rule 15).
 
 use std::collections::BTreeSet;
 
@@ -24,7 +24,7 @@ pub(in crate::gatewayapi) const PRIVATE_KEY: &str = "tls.key";
 /// The key of a Secret with an OCSP response to staple.
 const OCSP_STAPLE: &str = "tls.ocsp-staple";
 
-/// Kinds of keys: `rsaEncryption`, `id-ecPublicKey`, `id-Ed25519`.
+/// OIDs of key types: `rsaEncryption`, `id-ecPublicKey`, `id-Ed25519`.
 const RSA: &str = "1.2.840.113549.1.1.1";
 const EC: &str = "1.2.840.10045.2.1";
 const ED25519: &str = "1.3.101.112";
@@ -34,15 +34,15 @@ const CURVES: [&str; 3] = ["1.2.840.10045.3.1.7", "1.3.132.0.34", "1.3.132.0.35"
 /// A certificate that can be served.
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::gatewayapi) struct Serving {
-    /// As the IR has it.
+    /// The certificate in IR form.
     pub(in crate::gatewayapi) certificate: TlsCertificate,
     /// The DNS names among the leaf's alternative names, in order.
     pub(in crate::gatewayapi) dns_names: Vec<String>,
-    /// What the leaf is for: its DNS names or else its common name.
+    /// The leaf's domains: its DNS names, or else its common name.
     pub(in crate::gatewayapi) domains: Vec<String>,
-    /// The leaf's kind of key.
+    /// The leaf's key algorithm.
     pub(in crate::gatewayapi) algorithm: &'static str,
-    /// The moment (seconds since 1970) from which the answer may be another: a member of the chain expires.
+    /// When this result may change (Unix seconds): a certificate in the chain expires.
     pub(in crate::gatewayapi) holds_until: Option<i64>,
 }
 
@@ -51,7 +51,7 @@ pub(in crate::gatewayapi) struct Serving {
 pub(in crate::gatewayapi) struct Refused {
     /// The key of the Secret that is at fault, and what is wrong with it.
     pub(in crate::gatewayapi) message: String,
-    /// The moment (seconds since 1970) from which the answer may be another: a member of the chain becomes valid.
+    /// When this result may change (Unix seconds): a certificate in the chain becomes valid.
     pub(in crate::gatewayapi) holds_until: Option<i64>,
 }
 
@@ -61,8 +61,8 @@ impl From<String> for Refused {
     }
 }
 
-/// Reads the certificate of a Secret. Without `now`, nothing is expired. `strict` says whether it has to be one that Envoy takes
-/// ([`Config::strict`](crate::config::Config)).
+/// Reads the certificate of a Secret. Without `now`, validity periods aren't checked. If `strict`, it must be one that
+/// Envoy accepts ([`Config::strict`](crate::config::Config)).
 ///
 /// # Errors
 /// Why it can't be served.
@@ -116,7 +116,7 @@ pub(in crate::gatewayapi) fn serving(
     })
 }
 
-/// Checks the kind of a certificate's key: BoringSSL knows more of them than Envoy takes (tried with Envoy 1.39).
+/// Checks a certificate's key type: BoringSSL supports more types than Envoy accepts (tested with Envoy 1.39).
 fn check_key(key: &SubjectPublicKeyInfo<'_>) -> Result<(), String> {
     const SMALLEST: usize = 2_048;
     let curve = key.algorithm.parameters.as_ref().and_then(|curve| curve.as_oid().ok());
@@ -133,7 +133,7 @@ fn check_key(key: &SubjectPublicKeyInfo<'_>) -> Result<(), String> {
     }
 }
 
-/// Checks one block of a chain: certificates that are valid now. Gives the moment the first of them expires.
+/// Checks that one PEM block of a chain holds certificates that are valid now. Returns the earliest expiry.
 pub(super) fn check_member(mut der: &[u8], now: Option<Timestamp>) -> Result<i64, Refused> {
     let mut first_expiry = i64::MAX;
     loop {
@@ -194,9 +194,10 @@ fn algorithm(certificate: &X509Certificate<'_>) -> &'static str {
     }
 }
 
-/// The domain and kind of key that an earlier certificate of the listener already serves: Envoy can't choose between two.
+/// The first domain that an earlier certificate of the listener already serves with the same key algorithm: Envoy can't
+/// choose between the two.
 ///
-/// What this certificate serves is added to `served`, up to the first that is taken.
+/// Adds this certificate's domains to `served`, up to the first conflict.
 pub(in crate::gatewayapi) fn taken_domain<'s>(
     serving: &'s Serving,
     served: &mut BTreeSet<(&'static str, String)>,

@@ -1,4 +1,4 @@
-//! Values in DER, as keys and OCSP responses are written.
+//! Minimal DER parsing, for private keys and OCSP responses.
 
 /// Tags of values.
 pub(super) const INTEGER: u8 = 0x02;
@@ -8,7 +8,7 @@ pub(super) const OBJECT_IDENTIFIER: u8 = 0x06;
 pub(super) const ENUMERATED: u8 = 0x0a;
 pub(super) const SEQUENCE: u8 = 0x30;
 
-/// The tag of the optional field `[number]` of a sequence that holds a value of its own.
+/// The tag of a sequence's explicitly tagged optional field `[number]`.
 pub(super) const fn field(number: u8) -> u8 {
     0xa0 | number
 }
@@ -37,7 +37,7 @@ pub(super) fn expect(tag: u8, der: &[u8]) -> Option<(&[u8], &[u8])> {
     (found == tag).then_some((content, rest))
 }
 
-/// A number without the zeros at its beginning.
+/// A number without its leading zeros.
 pub(super) fn significant(number: &[u8]) -> &[u8] {
     let zeros = number.iter().take_while(|digit| **digit == 0).count();
     number.get(zeros..).unwrap_or_default()

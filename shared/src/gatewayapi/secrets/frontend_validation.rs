@@ -15,13 +15,13 @@ use crate::ir::tls::TlsCaCertificate;
 /// How clients are validated.
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::gatewayapi) struct ClientValidation {
-    /// Whom to trust.
+    /// The CA to trust.
     pub(in crate::gatewayapi) ca: TlsCaCertificate,
     /// Whether clients without a valid certificate are let in all the same.
     pub(in crate::gatewayapi) insecure_fallback: bool,
 }
 
-/// How clients are validated on each port of a Gateway; where that can't be told, the listeners there must not serve.
+/// Client validation for each port of a Gateway. Listeners on a port with invalid settings must not serve.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(in crate::gatewayapi) struct FrontendValidation {
     default: Option<Result<ClientValidation, Diagnostic>>,
@@ -29,7 +29,7 @@ pub(in crate::gatewayapi) struct FrontendValidation {
 }
 
 impl FrontendValidation {
-    /// How clients are validated on `port`: as is said for the port, or else by default.
+    /// Client validation on `port`: the per-port settings, or else the default.
     pub(in crate::gatewayapi) fn on_port(&self, port: i32) -> Option<&Result<ClientValidation, Diagnostic>> {
         self.per_port.get(&port).unwrap_or(&self.default).as_ref()
     }
@@ -38,7 +38,7 @@ impl FrontendValidation {
         self.default.iter().chain(self.per_port.values().flatten())
     }
 
-    /// What can't be used, with the path in the Gateway.
+    /// The faults, with paths relative to the Gateway.
     pub(in crate::gatewayapi) fn faults(&self) -> impl Iterator<Item = &Diagnostic> {
         self.all().filter_map(|validation| validation.as_ref().err())
     }

@@ -1,5 +1,5 @@
-//! `Gateway.spec.tls` as a whole: validation of clients, the certificate shown to backends, and what the Gateway's own
-//! conditions say about their references.
+//! `Gateway.spec.tls` as a whole: client validation, the client certificate for backends, and the Gateway conditions
+//! about their references.
 
 use super::frontend_validation::{self, FrontendValidation};
 use crate::api::gateway_api::gateway::Gateway;
@@ -13,12 +13,12 @@ use crate::status;
 
 const INVALID_CLIENT_CERTIFICATE_REF: &str = "InvalidClientCertificateRef";
 
-/// What `spec.tls` of a Gateway came to.
+/// The translated `spec.tls` of a Gateway.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(in crate::gatewayapi) struct GatewayTls {
     /// How its HTTPS listeners validate clients.
     pub(in crate::gatewayapi) frontend: FrontendValidation,
-    /// `ResolvedRefs` and `InsecureFrontendValidationMode`, where there is something to say.
+    /// The `ResolvedRefs` and `InsecureFrontendValidationMode` conditions, where they apply.
     pub(in crate::gatewayapi) conditions: Vec<Condition>,
 }
 
@@ -47,7 +47,7 @@ pub(in crate::gatewayapi) fn read(view: &View<'_>, gateway: &Gateway) -> Gateway
     GatewayTls { frontend, conditions }
 }
 
-/// Why the certificate shown to backends can't be used.
+/// Why the client certificate for backends can't be used.
 fn client_certificate_fault(
     view: &View<'_>,
     gateway: &Gateway,

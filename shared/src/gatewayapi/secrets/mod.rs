@@ -1,4 +1,4 @@
-//! Certificates, keys and authorities: whoever reads a Secret or a ConfigMap for TLS.
+//! Reads TLS certificates, keys and CAs from Secrets and ConfigMaps.
 
 pub(super) mod ca_certificates;
 pub(super) mod certificates;

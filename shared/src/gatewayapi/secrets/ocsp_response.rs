@@ -1,14 +1,14 @@
-//! OCSP responses (RFC 6960) that are sent along with a certificate. Envoy refuses the whole listener over one it can't read.
+//! Stapled OCSP responses (RFC 6960). An unparsable one makes Envoy reject the whole listener.
 
 use super::der::{ENUMERATED, INTEGER, OBJECT_IDENTIFIER, OCTET_STRING, SEQUENCE, expect, field, significant, value};
 
-/// `id-pkix-ocsp-basic`, the one kind of answer there is.
+/// `id-pkix-ocsp-basic`, the only response type.
 const BASIC: &[u8] = &[0x2b, 0x06, 0x01, 0x05, 0x05, 0x07, 0x30, 0x01, 0x01];
 
 /// Checks a response for the certificate with this serial number.
 ///
 /// # Errors
-/// What is wrong with it, in words that follow the key of the Secret it is in.
+/// A message, phrased to follow the name of the Secret key that holds the response.
 pub(super) fn check(response: &[u8], serial: &[u8]) -> Result<(), String> {
     const FORM: &str = "is no OCSP response in DER form; `openssl ocsp -respout FILE` writes one. Or leave it out";
     let (status, answers) = read(response).ok_or(FORM)?;
@@ -35,7 +35,7 @@ fn read(response: &[u8]) -> Option<(&[u8], Vec<&[u8]>)> {
     let (body, _) = expect(OCTET_STRING, body)?;
     let (body, _) = expect(SEQUENCE, body)?;
     let (data, _) = expect(SEQUENCE, body)?;
-    // Maybe a version, who answers, and when.
+    // Skip the optional version, the responder ID and the production time.
     let data = expect(field(0), data).map_or(data, |(_, rest)| rest);
     let (_, _, data) = value(data)?;
     let (_, _, data) = value(data)?;

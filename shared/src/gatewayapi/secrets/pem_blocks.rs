@@ -1,4 +1,4 @@
-//! PEM as people paste it: text around the blocks and blocks that don't decode are passed over.
+//! Lenient PEM parsing: text around the blocks and blocks that don't decode are skipped.
 
 use pem::{EncodeConfig, LineEnding, Pem};
 
@@ -25,10 +25,10 @@ pub(super) fn blocks(text: &[u8]) -> Vec<Pem> {
     found
 }
 
-/// The blocks of a text that Envoy is given as it is.
+/// The blocks of a text that is passed to Envoy unchanged.
 ///
 /// # Errors
-/// Why Envoy would refuse it: it passes over no block, and finds none that is indented.
+/// Why Envoy would reject it: Envoy doesn't skip broken blocks or recognize indented ones.
 pub(super) fn all_blocks(text: &[u8]) -> Result<Vec<Pem>, String> {
     let found = blocks(text);
     match String::from_utf8_lossy(text).lines().filter(|line| line.starts_with(BEGIN)).count() {
@@ -38,7 +38,7 @@ pub(super) fn all_blocks(text: &[u8]) -> Result<Vec<Pem>, String> {
     }
 }
 
-/// The blocks written down again: one form for the same content.
+/// Re-encodes the blocks in canonical form.
 pub(super) fn encode(blocks: &[Pem]) -> String {
     let config = EncodeConfig::new().set_line_ending(LineEnding::LF);
     blocks.iter().map(|block| pem::encode_config(block, config)).collect()

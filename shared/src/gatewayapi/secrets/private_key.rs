@@ -1,7 +1,8 @@
-//! Private keys: which forms are read, and whether a key belongs to a certificate.
+//! Private keys: the supported formats, and whether a key matches a certificate.
 //!
-//! A key is compared with the certificate by its public half: modulus and exponent of an RSA key, the point of an EC key.
-//! Where the key doesn't carry it (an EC key may leave it out, Ed25519 always does), it is made from the secret one.
+//! A key is compared with the certificate by its public half: the modulus and exponent of an RSA key, the point of an
+//! EC key. If the key doesn't include it (optional for EC, never present for Ed25519), it is derived from the private
+//! part.
 
 use pem::Pem;
 use ring::rand::SystemRandom;
@@ -25,11 +26,11 @@ const EC: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01];
 /// `id-Ed25519`.
 const ED25519: &[u8] = &[0x2b, 0x65, 0x70];
 
-/// The length of a point on P-256 and on P-384, in bytes, with the byte that says it is written out.
+/// The length in bytes of an uncompressed point on P-256 and on P-384, including the prefix byte.
 const P256_POINT: usize = 65;
 const P384_POINT: usize = 97;
 
-/// The public half of a private key, or what it is made from.
+/// The public half of a private key, or the data to derive it from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::gatewayapi) enum PublicHalf {
     /// Modulus and exponent, without leading zeros.
@@ -41,18 +42,18 @@ pub(in crate::gatewayapi) enum PublicHalf {
     },
     /// The point of an EC key.
     Ec(Vec<u8>),
-    /// The secret number of an EC key that leaves its point out. Which curve it is for, the certificate says.
+    /// The private scalar of an EC key that omits its point. The certificate determines the curve.
     EcNumber(PrivateBytes),
     /// An Ed25519 key.
     Ed25519(Vec<u8>),
-    /// That of a key which was taken out, as its certificate has it.
+    /// The public key of a redacted private key, copied from its certificate.
     Redacted(Vec<u8>),
 }
 
-/// What stands in the place of a private key in an archive: a block with its public half.
+/// The PEM label that replaces a private key in an archive; the block holds its public half.
 pub(super) const REDACTED: &str = "REDACTED PRIVATE KEY";
 
-/// The first block that holds a key in a form that is read (PKCS#8, PKCS#1, SEC 1), else the first block of any kind.
+/// The first block with a key in a supported format (PKCS#8, PKCS#1, SEC 1), else the first block of any kind.
 pub(super) fn key_block(blocks: Vec<Pem>) -> Option<Pem> {
     let position = blocks.iter().position(|block| is_key(block.tag())).unwrap_or(0);
     blocks.into_iter().nth(position)
@@ -62,10 +63,10 @@ fn is_key(tag: &str) -> bool {
     matches!(tag, "PRIVATE KEY" | "RSA PRIVATE KEY" | "EC PRIVATE KEY" | REDACTED)
 }
 
-/// Reads a key.
+/// Parses a key.
 ///
 /// # Errors
-/// What is wrong with it, in words that follow "tls.key".
+/// A message, phrased to follow "tls.key".
 pub(in crate::gatewayapi) fn parse(block: &Pem) -> Result<PublicHalf, String> {
     let der = block.contents();
     let (half, form) = match block.tag() {
@@ -95,19 +96,19 @@ pub(super) fn belongs_to(half: &PublicHalf, certificate: &SubjectPublicKeyInfo<'
     }
 }
 
-/// Whether an EC key with this secret number has this point. Of a curve that isn't known here (P-521), it has none: with
-/// the point written into it the key is taken.
+/// Whether this EC private scalar yields this point. False for an unsupported curve (P-521); such a key is accepted
+/// only if it includes its point.
 fn makes_point(number: &[u8], point: &[u8]) -> bool {
     let algorithm = match point.len() {
         P256_POINT => &ECDSA_P256_SHA256_FIXED_SIGNING,
         P384_POINT => &ECDSA_P384_SHA384_FIXED_SIGNING,
         _ => return false,
     };
-    // Written as long as a coordinate; some leave out zeros at its beginning.
+    // Pad to the length of a coordinate; some encoders omit leading zeros.
     let number = significant(number);
     let zeros = (point.len() / 2).saturating_sub(number.len());
     let number: Vec<u8> = std::iter::repeat_n(0, zeros).chain(number.iter().copied()).collect();
-    // Random numbers are for signatures, and none is made.
+    // The RNG is only used for signing, and nothing is signed here.
     EcdsaKeyPair::from_private_key_and_public_key(algorithm, &number, point, &SystemRandom::new()).is_ok()
 }
 
@@ -132,7 +133,7 @@ fn pkcs8(der: &[u8]) -> Option<PublicHalf> {
 fn pkcs1(der: &[u8]) -> Option<PublicHalf> {
     let (mut fields, _) = expect(SEQUENCE, der)?;
     let mut numbers = Vec::new();
-    // Version, modulus, both exponents, two primes, three numbers made from them.
+    // Version, modulus, both exponents, two primes, three CRT values.
     while numbers.len() < 9 {
         let (number, rest) = expect(INTEGER, fields)?;
         numbers.push(significant(number));

@@ -1,4 +1,4 @@
-//! Secrets without what is secret in them, in a form that translation reads as it read the original.
+//! Redacts Secrets so that translation treats them as it treated the originals.
 
 use k8s_openapi::ByteString;
 use pem::Pem;
@@ -12,14 +12,14 @@ use super::{pem_blocks, sds};
 use crate::api::kubernetes::metadata::{Object as _, ObjectMeta};
 use crate::api::kubernetes::secret::Secret;
 
-/// Blocks that whoever connects is shown anyway.
+/// PEM block types that are public anyway.
 const PUBLIC: [&str; 4] = ["CERTIFICATE", "TRUSTED CERTIFICATE", "X509 CRL", "PUBLIC KEY"];
 
-/// A SHA-1 of nothing known, as password files have it.
+/// A placeholder SHA-1 hash with no known password, in htpasswd format.
 const NO_PASSWORD: &str = "{SHA}AAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 
-/// `secret` without its secrets. Certificates stay, each key becomes its public half, and everything else a word; equal values
-/// stay equal.
+/// A redacted copy of `secret`. Certificates stay, each private key becomes its public half, and every other value
+/// becomes a placeholder; equal values stay equal.
 #[must_use]
 pub fn redacted(secret: &Secret) -> Secret {
     let mut keys: Vec<&String> = secret.data.keys().chain(secret.string_data.keys()).collect();
@@ -36,7 +36,7 @@ pub fn redacted(secret: &Secret) -> Secret {
     }
 }
 
-/// The values there were, each with a number that stands for it.
+/// The values seen so far; a value's index is its placeholder number.
 #[derive(Default)]
 struct Words<'s>(Vec<&'s [u8]>);
 
@@ -52,7 +52,7 @@ impl<'s> Words<'s> {
 
 fn value<'s>(secret: &'s Secret, key: &str, words: &mut Words<'s>) -> Vec<u8> {
     let value = secret.value(key).unwrap_or_default();
-    // Names where a secret is.
+    // An SDS Secret holds only the location of a secret.
     let is_reference = secret.r#type.as_deref() == Some(sds::SDS_SECRET_TYPE);
     if value.is_empty() || is_reference || key == "tls.ocsp-staple" {
         return value.to_vec();
@@ -73,7 +73,7 @@ fn value<'s>(secret: &'s Secret, key: &str, words: &mut Words<'s>) -> Vec<u8> {
     format!("redacted{place:016x}{:08}", words.of(value)).into_bytes()
 }
 
-/// The public half of `key` as the certificate beside it has it; `None` where it is the key of another one.
+/// The public half of `key`, from the certificate in the same Secret; `None` if the key doesn't match it.
 fn public_half(secret: &Secret, key: &Pem) -> Option<Vec<u8>> {
     let chain = pem_blocks::blocks(secret.value(CERTIFICATE)?);
     let (_, leaf) = X509Certificate::from_der(chain.first()?.contents()).ok()?;
@@ -81,7 +81,7 @@ fn public_half(secret: &Secret, key: &Pem) -> Option<Vec<u8>> {
     private_key::belongs_to(&half, leaf.public_key()).then(|| leaf.public_key().raw.to_vec())
 }
 
-/// As many users as there are, none of whom is known. What was no line of a password file is none afterwards.
+/// Anonymizes an htpasswd file, keeping the number of users. Invalid lines stay invalid.
 fn users(file: &str) -> String {
     let mut names = Words::default();
     let lines = file.lines().map(str::trim).map(|line| match line.split_once(':') {

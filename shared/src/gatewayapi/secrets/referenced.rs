@@ -1,4 +1,4 @@
-//! What a reference of a policy leads to: one value of a Secret or ConfigMap, or a ClusterTrustBundle, and what of it can be used.
+//! Resolves a policy's reference to a value of a Secret, ConfigMap or ClusterTrustBundle, and validates the content.
 
 use std::collections::BTreeMap;
 
@@ -14,13 +14,14 @@ use crate::gatewayapi::engine::view::View;
 use crate::gatewayapi::policies::attachment::spec::INVALID;
 use crate::gatewayapi::reference_grants::{ReferenceFrom, ReferenceTo, permitted};
 
-/// The key that certificates of authorities are found under; a ClusterTrustBundle holds nothing else.
+/// The data key for CA certificates; it is the only key of a ClusterTrustBundle.
 pub(in crate::gatewayapi) const AUTHORITIES: &str = "ca.crt";
 
-/// The value under `key`, or the only one there is.
+/// The value under `key`, or else the object's only value.
 ///
 /// # Errors
-/// Why there is none, or why it may not be read. Nothing is said about an object that may not be referred to.
+/// The value is missing, or the reference isn't permitted. Errors reveal nothing about an object that may not be
+/// referenced.
 pub(in crate::gatewayapi) fn value(
     view: &View<'_>,
     from: ReferenceFrom<'_>,
@@ -29,7 +30,7 @@ pub(in crate::gatewayapi) fn value(
 ) -> Result<Vec<u8>, Diagnostic> {
     let mut entries = entries(view, from, reference)?;
     let value = entries.remove(key);
-    // A bundle of authorities is nothing else, whatever is asked for.
+    // A ClusterTrustBundle holds only CAs, so it never serves as the fallback for another key.
     let may_stand_for_it = entries.len() == 1 && reference.kind.as_deref() != Some("ClusterTrustBundle");
     let only = if may_stand_for_it { entries.pop_first().map(|(_, only)| only) } else { None };
     value.or(only).filter(|value| !value.is_empty()).ok_or_else(|| has_no(from, reference, key))
@@ -49,7 +50,7 @@ pub(in crate::gatewayapi) fn entry(
     value.filter(|value| !value.is_empty()).ok_or_else(|| has_no(from, reference, key))
 }
 
-/// The fault of an object that lacks `key`. It is the object that has to change.
+/// The fault for an object that lacks `key`, attributed to that object.
 fn has_no(from: ReferenceFrom<'_>, reference: &SecretObjectReference, key: &str) -> Diagnostic {
     let kind = match reference.kind.as_deref() {
         Some("ConfigMap") => "ConfigMap",
@@ -61,10 +62,11 @@ fn has_no(from: ReferenceFrom<'_>, reference: &SecretObjectReference, key: &str)
     fault.lies_in(kind, &object, FieldPath::root())
 }
 
-/// All values of the Secret or ConfigMap that is referred to, by their keys.
+/// All values of the referenced Secret or ConfigMap, by key.
 ///
 /// # Errors
-/// Why there are none, or why they may not be read. Nothing is said about an object that may not be referred to.
+/// The object can't be found, or the reference isn't permitted. Errors reveal nothing about an object that may not be
+/// referenced.
 pub(in crate::gatewayapi) fn entries(
     view: &View<'_>,
     from: ReferenceFrom<'_>,
@@ -101,8 +103,8 @@ pub(in crate::gatewayapi) fn entries(
     found.ok_or_else(|| fault(format!("there is no {kind} {object}; create it or correct the reference")))
 }
 
-/// Adds the certificates of a bundle that can be trusted now and aren't there yet. A bundle holds independent authorities, so
-/// one that has expired takes no other with it.
+/// Adds a bundle's currently valid certificates, skipping duplicates. The CAs in a bundle are independent, so an
+/// expired one doesn't affect the others.
 ///
 /// # Errors
 /// Why none of them can be used.
@@ -141,7 +143,7 @@ pub(in crate::gatewayapi) fn encode(certificates: &[Pem]) -> String {
     pem_blocks::encode(certificates)
 }
 
-/// Checks a list of revoked certificates.
+/// Checks a certificate revocation list (CRL).
 ///
 /// # Errors
 /// Why it can't be used now.

@@ -1,4 +1,4 @@
-//! Secrets that stand for a secret of an SDS server: its name there, and the socket the server listens on.
+//! Secrets that refer to a secret on an SDS server, by its name there and the server's socket.
 
 use crate::api::kubernetes::secret::Secret;
 use crate::ir::tls::SdsConfig;
@@ -6,10 +6,10 @@ use crate::ir::tls::SdsConfig;
 /// The type of such a Secret.
 pub(in crate::gatewayapi) const SDS_SECRET_TYPE: &str = "gateway.envoyproxy.io/sds";
 
-/// Reads one.
+/// Parses an SDS reference Secret.
 ///
 /// # Errors
-/// What is wrong with it.
+/// Why it is invalid.
 pub(in crate::gatewayapi) fn config(secret: &Secret) -> Result<SdsConfig, String> {
     let text = |key: &str| {
         let value = secret.value(key).filter(|value| !value.is_empty());

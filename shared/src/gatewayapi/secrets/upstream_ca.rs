@@ -1,4 +1,4 @@
-//! The authorities that certificates of backends are checked with, as secrets that clusters share.
+//! The CAs that verify backend certificates, as secrets that clusters share.
 
 use super::ca_certificates::{self, Authorities};
 use crate::api::gateway_api::references::{LocalObjectReference, ObjectReference};
@@ -10,16 +10,16 @@ use crate::ir::form::bytes::Bytes;
 use crate::ir::tls::TlsCaCertificate;
 use crate::names::SYSTEM_TRUST_STORE;
 
-/// Those of the system, for the object `owner` that wants them.
+/// The system trust store, for the object `owner`.
 pub(in crate::gatewayapi) fn of_system(view: &View<'_>, owner: &ObjectKey) -> TlsCaCertificate {
     let name = if view.config().per_resource_system_ca_secret { name(owner) } else { SYSTEM_TRUST_STORE.to_owned() };
     TlsCaCertificate { name, ..TlsCaCertificate::default() }
 }
 
-/// Those that `references` of the object `owner` lead to, all in its own namespace.
+/// The CAs that `references` of the object `owner` resolve to, all in its own namespace.
 ///
 /// # Errors
-/// The first reference that can't be used; the path begins at the list.
+/// The first invalid reference; the path starts at the list.
 pub(in crate::gatewayapi) fn referenced(
     view: &View<'_>,
     from: ReferenceFrom<'_>,

@@ -7,8 +7,8 @@ use crate::gatewayapi::engine::view::{Attachments, View};
 use crate::resources::Resources;
 use crate::status::{fails, holds};
 
-/// The status of a Backend. Envoy Gateway writes a refusal as a condition `Invalid` with reason `Accepted`, and people's
-/// scripts look for that.
+/// The status of a Backend. Envoy Gateway reports a rejection as condition `Invalid` with reason `Accepted`, and users'
+/// scripts rely on that.
 #[must_use]
 pub fn backend_status(resources: &Resources, config: &Config, backend: &Backend) -> BackendStatus {
     let generation = backend.metadata.generation;

@@ -1,4 +1,4 @@
-//! What is said of a BackendTLSPolicy at one place: whether it is in force, and whether what it refers to can be used.
+//! The conditions of a BackendTLSPolicy at one ancestor: `Accepted` and `ResolvedRefs`.
 
 use crate::api::kubernetes::condition::Condition;
 use crate::gatewayapi::policies::attachment::decision::PolicyDecision;
@@ -16,7 +16,7 @@ pub(super) fn conditions(decision: &PolicyDecision, generation: i64) -> Vec<Cond
         ];
     };
     let words = fault.to_string();
-    // The Gateway API has one reason why the policy can't be accepted then, and another for the reference itself.
+    // For a bad CA reference, the Gateway API defines one reason for `Accepted` and another for `ResolvedRefs`.
     let of_reference = match fault.reason {
         "InvalidCACertificateKind" => "InvalidKind",
         "InvalidCACertificateRef" | "NoValidCACertificate" | "RefNotPermitted" => "InvalidCACertificateRef",

@@ -1,4 +1,4 @@
-//! Whose status may be another than before: found in what differs, without reading every status again.
+//! Finds the objects whose status may have changed by diffing the inputs, without recomputing every status.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,8 +18,8 @@ use crate::gatewayapi::fleets::fleet::{Fleet, GatewayContext};
 use crate::gatewayapi::translate::Translation;
 
 impl Statuses<'_> {
-    /// The objects whose status may be another than `before`, in the order in which they are written. What has nothing
-    /// said about it any more is among them. Costs in time what differs.
+    /// The objects whose status may have changed since `before`, in write order. Includes objects that no longer get a
+    /// status. Takes time proportional to the diff.
     #[must_use]
     pub fn changed_since(&self, before: &Statuses<'_>) -> BTreeSet<Subject> {
         if self.config != before.config {
@@ -35,7 +35,7 @@ impl Statuses<'_> {
         changed
     }
 
-    /// Backends that changed, and those that policies say something about which did.
+    /// Backends that changed, and Backends targeted by a BackendTLSPolicy that changed.
     fn backends(&self, before: &Statuses<'_>, changed: &mut BTreeSet<Subject>) {
         let backends = before.resources.backends().changes(self.resources.backends());
         changed.extend(backends.map(|change| Subject::new(SubjectKind::Backend, change.key.clone())));
@@ -52,7 +52,7 @@ impl Statuses<'_> {
         }
     }
 
-    /// Policies that changed, and those that a fleet or route decided about which was made anew.
+    /// Policies that changed, and policies with a decision in a fleet or route that was retranslated.
     fn written_objects(&self, before: &Statuses<'_>, changed: &mut BTreeSet<Subject>) {
         let (old, new) = (before.resources.written(), self.resources.written());
         if old.is_empty() && new.is_empty() {
@@ -74,7 +74,7 @@ impl Statuses<'_> {
             };
             for fragment in fragments.into_iter().flatten().filter(|fragment| !fragment.policies.is_empty()) {
                 changed.extend(fragment.policies.iter().map(|decision| subject(&decision.policy)));
-                // Those above it tell which routes have policies of their own.
+                // The statuses of parent policies list the routes that have their own policies.
                 let above = fragment.parents.iter().filter_map(|parent| match &parent.outcome {
                     ParentOutcome::Ours { ir_key, .. } => new.fleets.get_key_value(ir_key),
                     _ => None,
@@ -86,7 +86,7 @@ impl Statuses<'_> {
         changed.extend(fleets.flat_map(|fleet| &fleet.policies).map(|decision| subject(&decision.policy)));
     }
 
-    /// Routes that were decided about anew, and those that match what another one began or ceased to match.
+    /// Routes that were retranslated, and routes that began or ceased to overlap with another route.
     fn routes(&self, before: &Statuses<'_>, changed: &mut BTreeSet<Subject>) {
         let subject = |id: &RouteId| Subject::new(SubjectKind::Route(id.kind), id.key.clone());
         for item in before.translation.routes.diff(&self.translation.routes) {
@@ -114,7 +114,8 @@ impl Statuses<'_> {
         }
     }
 
-    /// Gateways whose fleet was made anew or runs otherwise, or whose listeners have other numbers of routes.
+    /// Gateways whose fleet was retranslated or changed its live state, or whose listeners' attached route counts
+    /// changed.
     fn gateways(&self, before: &Statuses<'_>, changed: &mut BTreeSet<Subject>) {
         let counted = self.listeners_counted_anew(before);
         let (old, new) = (&before.translation.fleets, &self.translation.fleets);
@@ -144,7 +145,7 @@ impl Statuses<'_> {
         changed.extend(old.iter().filter(|(key, _)| !new.contains_key(*key)).flat_map(|(_, gone)| gateways_of(gone)));
     }
 
-    /// ListenerSets that changed, and those of Gateways that did.
+    /// ListenerSets that changed, or whose Gateway did.
     fn listener_sets(&self, before: &Statuses<'_>, changed: &mut BTreeSet<Subject>) {
         let (old, new) = (before.resources.listener_sets(), self.resources.listener_sets());
         let subject = |key: ObjectKey| Subject::new(SubjectKind::ListenerSet, key);
@@ -165,7 +166,7 @@ impl Statuses<'_> {
             .collect()
     }
 
-    /// Classes, of which there are few, and EnvoyProxies, where a class or a fleet that may name one changed.
+    /// GatewayClasses (few, so all are compared), and the EnvoyProxies that a changed class or fleet may reference.
     fn classes(&self, before: &Statuses<'_>, changed: &mut BTreeSet<Subject>) {
         let (old, new) = (before.translation, self.translation);
         let subject = |name: &Arc<str>| Subject::new(SubjectKind::GatewayClass, ObjectKey::cluster(name));
@@ -190,13 +191,13 @@ impl Statuses<'_> {
     }
 }
 
-/// Whether no fleet was made anew.
+/// Whether no fleet was retranslated.
 fn same_fleets(old: &Translation, new: &Translation) -> bool {
     old.fleets.len() == new.fleets.len()
         && old.fleets.values().zip(new.fleets.values()).all(|(old, new)| Arc::ptr_eq(old, new))
 }
 
-/// The fleets of `ours` that `theirs` doesn't have as they are.
+/// The fleets of `ours` that are missing from `theirs` or were retranslated.
 fn made_anew<'t>(ours: &'t Translation, theirs: &'t Translation) -> impl Iterator<Item = &'t Fleet> {
     let is_kept = |key: &Arc<str>, fleet: &Arc<Fleet>| theirs.fleets.get(key).is_some_and(|it| Arc::ptr_eq(it, fleet));
     ours.fleets.iter().filter(move |(key, fleet)| !is_kept(key, fleet)).map(|(_, fleet)| &**fleet)

@@ -1,5 +1,5 @@
-//! What becomes of objects when we take the place of whoever serves them now: read off each alone, and off what translation
-//! makes of all of them.
+//! What changes for objects when we replace their current controller, judged from each object alone and from
+//! translating all of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,19 +23,19 @@ use crate::reading::read;
 use crate::resources::Resources;
 use crate::resources::externals::Externals;
 
-/// An object that isn't served as it was.
+/// An object that would be served differently.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Difference {
     /// Whether something is closed because of it; otherwise something is left out.
     pub closes: bool,
     /// The object.
     pub object: Subject,
-    /// What of it isn't done, and what comes of that.
+    /// A message saying what isn't enforced, and the consequence.
     pub words: String,
 }
 
-/// What becomes of an object of `kind` under a control plane that answers to `controller`; `None` when nothing changes, when
-/// it is none of that one's, or when its status says already that it isn't enforced.
+/// What changes for an object of `kind` under the controller name `controller`. `None` if nothing changes, if the
+/// object belongs to another controller, or if its status already says it isn't accepted.
 #[must_use]
 pub fn difference(kind: WrittenKind, object: &Value, controller: &str) -> Option<Difference> {
     let entries =
@@ -55,8 +55,8 @@ pub fn difference(kind: WrittenKind, object: &Value, controller: &str) -> Option
     Some(Difference { closes: true, object, words })
 }
 
-/// The objects that were accepted until now and won't be, by what translation makes of all there are. `before` has the
-/// statuses that were written for `config`'s controller. Whoever the agent has to ask is taken to answer.
+/// The objects that are accepted now but won't be after translating all resources. `before` has the statuses written
+/// for `config`'s controller. Look-ups of external data are assumed to succeed.
 #[must_use]
 pub fn changed(mut resources: Resources, before: &BTreeMap<Subject, Value>, config: &Config) -> Vec<Difference> {
     let mut cache = Cache::default();
@@ -98,7 +98,7 @@ pub fn changed(mut resources: Resources, before: &BTreeMap<Subject, Value>, conf
             found.push(Difference { closes, words: words.join("; "), object });
         }
     }
-    // Others refuse such a policy, too, and leave open what it is about.
+    // Other controllers reject such a policy too, but leave its target open.
     for (route, closing) in closings(&translation).filter(|(route, _)| !is_http(route)) {
         let policy = Subject::new(SubjectKind::Written(closing.policy.kind), closing.policy.key.clone());
         let is_told = |object: &Subject| found.iter().any(|it: &Difference| it.closes && it.object == *object);
@@ -109,7 +109,7 @@ pub fn changed(mut resources: Resources, before: &BTreeMap<Subject, Value>, conf
     found
 }
 
-/// What closes rules, with the route they are of.
+/// The closings of all rules, each with its route.
 fn closings(translation: &Translation) -> impl Iterator<Item = (Subject, &Closing)> {
     translation.routes.iter().flat_map(|(id, fragment)| {
         let closed = fragment.parents.iter().flat_map(ParentDecision::met).flat_map(|listener| &listener.closed);
@@ -130,7 +130,7 @@ fn closes(resources: &Resources, translation: &Translation, closing: &BTreeSet<&
     closing.contains(&id) || !unknown(policy).is_empty() || kind == WrittenKind::BackendTlsPolicy && is_unfit()
 }
 
-/// The fields of an EnvoyProxy or Backend that do nothing here.
+/// The fields of an EnvoyProxy or Backend that have no effect here.
 fn without_effect(resources: &Resources, object: &Subject) -> Vec<String> {
     let fields = match object.kind {
         SubjectKind::EnvoyProxy => {
@@ -167,7 +167,7 @@ impl Told<'_> {
     }
 }
 
-/// The conditions of a status, as far as `controller` says them.
+/// The conditions of a status, excluding parent and ancestor entries of controllers other than `controller`.
 #[must_use]
 pub fn told<'s>(status: &'s Value, controller: &str) -> Vec<Told<'s>> {
     let list = |name: &str| status.get(name).and_then(Value::as_array).into_iter().flatten();

@@ -1,4 +1,4 @@
-//! Statuses of GatewayClasses, Gateways and EnvoyProxies, read off what was decided about them.
+//! Statuses of GatewayClasses, Gateways and EnvoyProxies, derived from their decisions.
 //!
 //! A Gateway's `Programmed` condition and its addresses come from its live fleet: `programmed` adds them.
 
@@ -34,7 +34,7 @@ pub fn gateway_class_status(class: &ClassDecision) -> GatewayClassStatus {
     GatewayClassStatus { conditions: vec![accepted], supported_features: Vec::new() }
 }
 
-/// The status of a Gateway. `found` is what assembly found out about listeners, by their names in the IR.
+/// The status of a Gateway. `found` has the listener summaries from assembly, by IR name.
 #[must_use]
 pub fn gateway_status(context: &GatewayContext, found: &BTreeMap<Arc<str>, ListenerSummary>) -> GatewayStatus {
     let mut conditions = vec![accepted(context)];
@@ -95,7 +95,7 @@ fn listener_status(listener: &ListenerContext, attached_routes: i32) -> Listener
     }
 }
 
-/// The EnvoyProxies that classes and Gateways of ours name and get; one that several name is there several times.
+/// The EnvoyProxies that our classes and Gateways reference and resolve, once per reference.
 pub fn named_envoy_proxies<'c>(
     classes: impl Iterator<Item = &'c ClassDecision>,
     gateways: impl Iterator<Item = &'c Arc<GatewayContext>>,
@@ -104,8 +104,8 @@ pub fn named_envoy_proxies<'c>(
     of_classes.chain(gateways.filter_map(|context| context.own_envoy_proxy.clone()))
 }
 
-/// The status of an EnvoyProxy, one entry for each class and Gateway of ours that names it; `None` when none does.
-/// `found` is the object.
+/// The status of an EnvoyProxy, with one entry for each of our classes and Gateways that references it; `None` if none
+/// does. `found` is the EnvoyProxy object.
 #[must_use]
 pub fn envoy_proxy_status<'c>(
     key: &ObjectKey,
@@ -126,7 +126,7 @@ pub fn envoy_proxy_status<'c>(
     (!ancestors.is_empty()).then_some(EnvoyProxyStatus { ancestors })
 }
 
-/// What is said about an EnvoyProxy on behalf of a Gateway that names it.
+/// An EnvoyProxy's ancestor status for a Gateway that references it.
 pub(in crate::gatewayapi) fn for_gateway(
     proxy: &EnvoyProxy,
     faults: &[Diagnostic],

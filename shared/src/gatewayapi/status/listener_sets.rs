@@ -1,6 +1,7 @@
-//! Statuses of ListenerSets, read off what became of their listeners.
+//! Statuses of ListenerSets, derived from their listeners' conditions.
 //!
-//! `Programmed` says what Envoy Gateway says: that the listeners are on their way. Whether the fleet runs is the Gateway's to say.
+//! As in Envoy Gateway, `Programmed` means that the listeners are being sent to proxies. The Gateway's status reports
+//! whether the fleet runs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +19,7 @@ const ACCEPTED: &str = "Accepted";
 const PROGRAMMED: &str = "Programmed";
 const LISTENERS_NOT_VALID: &str = "ListenersNotValid";
 
-/// The status of a ListenerSet whose Gateway is `context`. `found` is what assembly found out about listeners.
+/// The status of a ListenerSet whose Gateway is `context`. `found` has the listener summaries from assembly.
 #[must_use]
 pub fn listener_set_status(
     set: &ListenerSet,

@@ -1,4 +1,4 @@
-//! What is said of objects, read off the decisions about them.
+//! Object statuses, derived from translation decisions.
 
 pub mod backend;
 mod backend_tls;

@@ -1,4 +1,4 @@
-//! Every status there is to write: one for each object of ours, read off the decisions.
+//! All statuses to write: one for each of our objects, derived from the decisions.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -38,32 +38,32 @@ pub struct ObjectStatus {
     pub kind: Cow<'static, str>,
     /// Name and, where it has one, namespace.
     pub metadata: BTreeMap<&'static str, Arc<str>>,
-    /// The status, as the API server is to have it.
+    /// The status to write to the API server.
     pub status: Value,
 }
 
-/// Everything statuses are read off.
+/// All inputs that statuses are derived from.
 #[derive(Clone, Copy, Debug)]
 pub struct Statuses<'a> {
     /// The objects.
     pub resources: &'a Resources,
-    /// What decisions were made with.
+    /// The configuration used for translation.
     pub config: &'a Config,
     /// The decisions.
     pub translation: &'a Translation,
-    /// What is known of running fleets; without it nothing is said that depends on it.
+    /// The live state of fleets; without it, status fields that depend on it are omitted.
     pub live: Option<&'a LiveFleets>,
-    /// By IR key: why a fleet is served what an earlier translation gave.
+    /// Why a fleet is still served an earlier translation, by IR key.
     pub held: &'a HeldFleets,
-    /// What came of it on its way to proxies, where it was sent on.
+    /// The outcome of serving the translation to proxies, if it was served.
     pub served: &'a Served,
 }
 
-/// Why fleets are served what an earlier translation gave, in words, by IR key (design §6 rule 14).
+/// Messages explaining why fleets are still served an earlier translation, by IR key (design §6 rule 14).
 pub type HeldFleets = BTreeMap<Arc<str>, String>;
 
-/// What is known of the fleet of a Gateway. One that can't be used may have its fleet under another name: without its
-/// EnvoyProxy a class doesn't say whether its Gateways are merged.
+/// The live state of a Gateway's fleet. A failed Gateway's fleet may be under another key: without the class's
+/// EnvoyProxy, it is unknown whether Gateways are merged.
 pub(super) fn live_of<'l>(live: &'l LiveFleets, context: &GatewayContext) -> Option<&'l LiveFleet> {
     let runs = |key: &str| live.get(key).filter(|fleet| fleet.service.is_some());
     let otherwise = || {
@@ -74,8 +74,8 @@ pub(super) fn live_of<'l>(live: &'l LiveFleets, context: &GatewayContext) -> Opt
     runs(&context.ir_key).or_else(elsewhere).or_else(|| live.get(&context.ir_key))
 }
 
-/// The statuses of all objects we answer for, by kind and then by name. Without `live`, what is known of running fleets,
-/// nothing is said that depends on them.
+/// The statuses of all objects we are responsible for, by kind and then by name. Without `live`, the live state of
+/// fleets, status fields that depend on it are omitted.
 #[must_use]
 pub fn object_statuses(
     resources: &Resources,
@@ -87,7 +87,7 @@ pub fn object_statuses(
     let held = HeldFleets::new();
     let statuses = Statuses { resources, config, translation, live, held: &held, served };
     let subjects = statuses.subjects();
-    // Of a policy on nothing of ours a cluster is told nothing. Who asks is told that there is nothing.
+    // A policy that targets none of our objects gets no status in the cluster, but is listed here with an empty one.
     let nowhere =
         |subject: &Subject| matches!(subject.kind, SubjectKind::Written(_)).then(|| value(&PolicyStatus::default()));
     let said =
@@ -96,10 +96,10 @@ pub fn object_statuses(
 }
 
 impl Statuses<'_> {
-    /// The objects we may have something to say about, by kind and then by name.
+    /// The objects that may get a status from us, by kind and then by name.
     #[must_use]
     pub fn subjects(&self) -> Vec<Subject> {
-        // Policies are subjects even where nobody decided about them.
+        // Policies are subjects even if they have no decision.
         let Translation { classes, fleets, routes, policies: _, listeners: _, xds: _, unclassed: _, wanted: _ } =
             self.translation;
         let gateways = || fleets.values().flat_map(|fleet| &fleet.gateways);
@@ -119,7 +119,7 @@ impl Statuses<'_> {
         subjects
     }
 
-    /// What is to be said about one object; `None` when it is nothing.
+    /// The status of one object; `None` if it gets none.
     #[must_use]
     pub fn of(&self, subject: &Subject) -> Option<Value> {
         let Subject { kind, key } = subject;
@@ -137,8 +137,8 @@ impl Statuses<'_> {
         }
     }
 
-    /// The same, with the parents of which nothing is said now: Gateways of ours that can't be used keep their fleets,
-    /// and routes keep what was said of them there.
+    /// Like `of`, plus the parents whose entries must be left unchanged: our failed Gateways keep their fleets, so
+    /// routes keep their previous status under them.
     #[must_use]
     pub fn said(&self, subject: &Subject) -> Said {
         let mut left_alone = Vec::new();
@@ -151,7 +151,7 @@ impl Statuses<'_> {
         Said { status: self.of(subject), left_alone }
     }
 
-    /// Whether Gateways use the class: then it is not to go before them.
+    /// Whether any Gateway uses the class, in which case it must not be deleted before them.
     #[must_use]
     pub fn class_is_used(&self, name: &str) -> bool {
         self.translation.fleets.values().any(|fleet| &*fleet.class == name && !fleet.gateways.is_empty())
@@ -197,7 +197,7 @@ impl Statuses<'_> {
     }
 }
 
-/// A status is plain data: it can't fail to serialize, and if it did, an empty one would say nothing false.
+/// Serializes a status. Plain data can't fail to serialize, and if it did, an empty status would be harmless.
 pub(in crate::gatewayapi) fn value(status: &impl Serialize) -> Value {
     serde_json::to_value(status).unwrap_or_else(|_| Value::Object(Map::new()))
 }
@@ -210,7 +210,7 @@ fn named(resources: &Resources, subject: &Subject, status: Value) -> ObjectStatu
         metadata.insert("namespace", Arc::clone(&key.namespace));
     }
     let (mut api_version, mut kind) = (names.api_version(), Cow::Borrowed(names.kind));
-    // One for an extension server says itself what it is.
+    // An extension server's object carries its own kind and API version.
     if let Some((_, own_kind, name)) = of_extension_key(key).filter(|_| names.versions.is_empty()) {
         let object = resources.written().get(names.kind, key);
         let own_version = object.and_then(|object| object.spec.get("apiVersion")?.as_str());

@@ -1,4 +1,4 @@
-//! Where an object that is kept as it was written stands: the Gateways and classes of ours it has to do with.
+//! Finds the ancestors of a policy: the Gateways and classes of ours that it affects.
 
 use crate::api::gateway_api::gateway_class::GatewayClass;
 use crate::api::gateway_api::references::ParentReference;
@@ -15,7 +15,7 @@ use crate::gatewayapi::status::policies::decisions;
 use crate::gatewayapi::translate::Translation;
 use crate::resources::Resources;
 
-/// What places are read off.
+/// The inputs that ancestors are derived from.
 #[derive(Clone, Copy, Debug)]
 pub struct Places<'a> {
     /// The objects.
@@ -25,7 +25,7 @@ pub struct Places<'a> {
 }
 
 impl Places<'_> {
-    /// The Gateways, ListenerSets and classes of ours at which a policy has to do with something.
+    /// The Gateways, ListenerSets and classes of ours that a policy affects.
     #[must_use]
     pub fn of(&self, policy: &Written) -> Vec<ParentReference> {
         let own = &policy.id.key.namespace;
@@ -55,7 +55,7 @@ impl Places<'_> {
         each
     }
 
-    /// Adds the Gateways at which one target stands.
+    /// Adds the ancestors of one target.
     fn at(&self, kind: TargetKind, key: &ObjectKey, section: Option<&str>, found: &mut Vec<ParentReference>) {
         let route = match kind {
             TargetKind::Gateway => {
@@ -88,7 +88,7 @@ impl Places<'_> {
     /// The objects of `kind` that a policy selects by their labels.
     #[must_use]
     pub fn selected(&self, policy: &Written, kind: TargetKind) -> Vec<ObjectKey> {
-        // What is selected depends on neither.
+        // Selection depends on neither attachments nor configuration.
         let (attachments, config) = (Attachments::default(), Config::default());
         let view = View::new(self.resources, &attachments, &config);
         let resources = self.resources;

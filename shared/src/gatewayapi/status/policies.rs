@@ -1,4 +1,4 @@
-//! The status of a policy, read off what was decided at each place it is attached to.
+//! The status of a policy, derived from its decision at each ancestor.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,12 +28,12 @@ use crate::status::{fails, find, holds, is_true, set};
 /// The most ancestors a status can have (the CRDs' limit).
 const MAX_ANCESTORS: usize = 16;
 
-/// What was decided about one policy, place by place.
+/// All decisions about one policy.
 pub fn decisions<'t>(translation: &'t Translation, policy: &'t Written) -> impl Iterator<Item = &'t PolicyDecision> {
     by_decider(translation, &policy.id).map(|(_, decision)| decision)
 }
 
-/// The same, each with who decided it.
+/// Like `decisions`, each with the fleet or route that made it.
 fn by_decider<'t>(
     translation: &'t Translation,
     policy: &'t WrittenId,
@@ -48,7 +48,7 @@ fn by_decider<'t>(
 }
 
 impl Statuses<'_> {
-    /// The status of a policy about listeners or routes; `None` where it is attached to nothing of ours.
+    /// The status of a listener or route policy; `None` if it is attached to none of our objects.
     pub(super) fn decided(&self, policy: &Written) -> Option<Value> {
         let generation = policy.metadata.generation;
         let mut ancestors: Vec<PolicyAncestorStatus> = Vec::new();
@@ -59,7 +59,7 @@ impl Statuses<'_> {
             } else {
                 conditions(decision, generation)
             };
-            // Nothing stands below a route. One that can't be used as it is written has its place nevertheless.
+            // Only fleet-level policies can be overridden here. An invalid policy still holds its target.
             let has_place = decision.faults.iter().all(|fault| fault.reason == INVALID);
             if let Decider::Fleet(key) = decider
                 && has_place
@@ -73,7 +73,7 @@ impl Statuses<'_> {
             if decision.faults.is_empty() {
                 conditions.extend(self.patched(policy));
             }
-            // What is said of a part of a place may be nothing.
+            // A partial decision may have no conditions.
             if conditions.is_empty() {
                 continue;
             }
@@ -88,19 +88,19 @@ impl Statuses<'_> {
             });
             let Some(there) = ancestors.get_mut(place) else { continue };
             for condition in conditions {
-                // Bad news stays.
+                // A false condition is never overwritten by a true one.
                 if !(condition.status == ConditionStatus::True && is_false(&there.conditions, &condition.r#type)) {
                     set(&mut there.conditions, condition);
                 }
             }
         }
         let ancestors = at_most(ancestors, generation);
-        // Of a BackendTLSPolicy that nobody needs it is said that it has no ancestors.
+        // An unused BackendTLSPolicy gets a status with no ancestors.
         let is_told = !ancestors.is_empty() || policy.id.kind == WrittenKind::BackendTlsPolicy;
         is_told.then(|| value(&PolicyStatus { ancestors }))
     }
 
-    /// The Gateway or ListenerSet that an ancestor is, or is a listener of, and its Gateway.
+    /// The Gateway or ListenerSet that an ancestor refers to, and its Gateway.
     fn parent_of(&self, ancestor: &ParentReference) -> Option<(Parent, ObjectKey)> {
         let parent = Parent::named(ancestor, "")?;
         let gateway = match parent.kind {
@@ -110,13 +110,15 @@ impl Statuses<'_> {
         Some((parent, gateway))
     }
 
-    /// Whether the patches of a policy are in what its fleet is served; nothing is said where there are none.
+    /// The `Programmed` condition: whether the policy's patches are in its fleet's served configuration. `None` if it
+    /// has no patches.
     fn patched(&self, policy: &Written) -> Option<Condition> {
         let patched = self.served.patched.iter().find(|patched| patched.is_of(&policy.id))?;
         Some(programmed(patched, policy.metadata.generation))
     }
 
-    /// What is said of a policy on a Gateway or listener of `fleet` because others of its kind stand below it.
+    /// The `Merged` and `Overridden` conditions of a policy on a Gateway or listener of `fleet`, caused by more
+    /// specific policies of its kind.
     fn below(&self, fleet: &Fleet, decision: &PolicyDecision, generation: i64) -> Vec<Condition> {
         let kind = decision.policy.kind;
         if !KINDS.contains(&kind) {
@@ -124,7 +126,7 @@ impl Statuses<'_> {
         }
         let Some((place, gateway)) = self.parent_of(&decision.ancestor) else { return Vec::new() };
         let section = decision.ancestor.section_name.as_deref();
-        // A ListenerSet stands below its whole Gateway.
+        // A ListenerSet is more specific than its whole Gateway.
         let is_below = |parent: &Parent, of: &ObjectKey| {
             *parent == place || section.is_none() && place.kind == ParentKind::Gateway && *of == gateway
         };
@@ -181,7 +183,7 @@ fn programmed(patched: &Patched, generation: i64) -> Condition {
     }
 }
 
-/// The status of a policy that an intermediate representation names, after its patches.
+/// The status of an EnvoyPatchPolicy in the IR, after its patches were applied.
 #[must_use]
 pub fn patched_status(policy: &EnvoyPatchPolicyStatus, patched: &Patched) -> ObjectStatus {
     let EnvoyPatchPolicyStatus { name, namespace, generation, status } = policy;
@@ -203,7 +205,7 @@ fn conditions(decision: &PolicyDecision, generation: i64) -> Vec<Condition> {
     let words = |faults: &[Diagnostic]| faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
     let mut conditions = Vec::new();
     match faults.first() {
-        // Nobody knows yet, which is neither good nor bad news.
+        // The outcome is still pending, so the condition is `Unknown`.
         Some(_) if faults.iter().all(Diagnostic::is_open) => conditions.push(Condition {
             status: ConditionStatus::Unknown,
             ..holds("Accepted", "Pending", words(faults), generation)
@@ -226,7 +228,7 @@ fn conditions(decision: &PolicyDecision, generation: i64) -> Vec<Condition> {
     conditions
 }
 
-/// The ancestors, or where there are too many of them those with the worst news, the last one marked.
+/// Truncates the ancestors to the limit, keeping those with the worst conditions and marking the last as `Aggregated`.
 fn at_most(mut ancestors: Vec<PolicyAncestorStatus>, generation: i64) -> Vec<PolicyAncestorStatus> {
     if ancestors.len() <= MAX_ANCESTORS {
         return ancestors;

@@ -1,4 +1,4 @@
-//! Whether a Gateway is programmed and where it is reached: read off its live fleet (design §6 rule 7).
+//! A Gateway's `Programmed` condition and addresses, derived from its live fleet (design §6 rule 7).
 
 use crate::api::gateway_api::gateway::{AddressType, GatewaySpecAddress, GatewayStatus, GatewayStatusAddress};
 use crate::api::kubernetes::condition::Condition;
@@ -11,8 +11,8 @@ const PROGRAMMED: &str = "Programmed";
 /// The most addresses a status can have (the CRD's limit).
 const MAX_ADDRESSES: usize = 16;
 
-/// Adds to `status`, which says everything else about the Gateway, its addresses and its `Programmed` condition.
-/// `held` says why its fleet is served what an earlier translation gave, where it is.
+/// Adds the addresses and the `Programmed` condition to a Gateway's otherwise complete `status`. `held` is why its
+/// fleet is still served an earlier translation, if it is.
 pub(in crate::gatewayapi) fn add(
     status: &mut GatewayStatus,
     context: &GatewayContext,
@@ -36,7 +36,7 @@ pub(in crate::gatewayapi) fn add(
     status.conditions.push(condition);
 }
 
-/// The addresses a Gateway asks for by value.
+/// The addresses with a value in a Gateway's `spec.addresses`.
 struct Asked<'a> {
     ips: Vec<&'a str>,
     hostnames: Vec<&'a str>,
@@ -60,7 +60,7 @@ impl<'a> Asked<'a> {
     }
 }
 
-/// Where the Gateway is reached now. A Gateway that isn't accepted keeps its fleet, and so its addresses.
+/// The Gateway's current addresses. A Gateway that isn't accepted keeps its fleet, and so its addresses.
 fn addresses(fleet: &LiveFleet, asked: &Asked<'_>) -> Vec<GatewayStatusAddress> {
     let Some(LiveService { addresses, fixed }) = &fleet.service else { return Vec::new() };
     let address = |kind, value: &String| GatewayStatusAddress { r#type: Some(kind), value: value.clone() };
@@ -77,7 +77,7 @@ fn addresses(fleet: &LiveFleet, asked: &Asked<'_>) -> Vec<GatewayStatusAddress> 
         .collect()
 }
 
-/// The condition. `has` counts the addresses the Gateway has.
+/// The `Programmed` condition. `has` is the number of addresses the Gateway has.
 fn programmed(
     context: &GatewayContext,
     accepted: bool,
@@ -116,7 +116,7 @@ fn programmed(
         let message = format!("The Gateway has an address, and {available}/{existing} proxies are available{more}");
         return holds(PROGRAMMED, PROGRAMMED, message, generation);
     }
-    // Whether the network brings an address that was asked for to the proxies can't be seen before there is one.
+    // Until a proxy is available, it is unknown whether the network routes a requested address to the proxies.
     let reason = if asked.is_empty() { "NoResources" } else { "AddressNotUsable" };
     not(reason, format!("No proxy is available yet; {desired} are to be, {existing} exist"))
 }

@@ -1,5 +1,5 @@
-//! Rules of a route that are made as they are written and that Envoy wouldn't take: they answer 500 or, below HTTP, close connections,
-//! and the route's status says so.
+//! Reports in a route's status the rules that translated but that Envoy would reject. They return 500 or, on non-HTTP
+//! routes, close connections.
 
 use std::collections::BTreeMap;
 
@@ -20,12 +20,12 @@ pub(super) fn owner(rule: &RefusedRule) -> Option<RouteId> {
     Some(RouteId { kind, key: ObjectKey::new(namespace, name) })
 }
 
-/// Says under each parent that takes the route which of its rules are `refused`.
+/// Reports the route's `refused` rules under each parent that accepts the route.
 pub(super) fn add(status: &mut RouteStatus, fragment: &RouteFragment, refused: &[RefusedRule]) {
     let own = refused
         .iter()
         .filter(|rule| owner(rule).is_some_and(|owner| owner.kind == fragment.kind && owner.key == fragment.key));
-    // Below HTTP all rules are one.
+    // A non-HTTP route is treated as a single rule.
     let is_one = !matches!(fragment.kind, RouteKind::Http | RouteKind::Grpc);
     let rule = |rule: &RefusedRule| if is_one { Some(0) } else { rule_of(&rule.route) };
     let rules: BTreeMap<usize, &str> = own.filter_map(|it| Some((rule(it)?, &*it.message))).collect();

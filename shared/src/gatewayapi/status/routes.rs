@@ -1,4 +1,4 @@
-//! The status of a route, read off what was decided about it.
+//! The status of a route, derived from its decisions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,8 +15,8 @@ use crate::status::{fails, holds, set};
 /// The most parents a status can have (the CRDs' limit).
 const MAX_PARENTS: usize = 32;
 
-/// The status of a route under our Gateways; parents of others have no part in it. `listeners` is what assembly found
-/// out about each listener, by IR name.
+/// The status of a route under our Gateways; other controllers' parents are left out. `listeners` has the listener
+/// summaries from assembly, by IR name.
 #[must_use]
 pub fn route_status(
     fragment: &RouteFragment,
@@ -85,12 +85,12 @@ fn conditions(
     Some(conditions)
 }
 
-/// Why no listener has the route, if none does: the reason of the listeners that came furthest.
+/// Why no listener accepts the route, if none does: the reason from the listener that came closest to accepting it.
 fn decisions_refusal<'d>(outcomes: impl Iterator<Item = &'d ListenerOutcome>) -> Option<(&'static str, String)> {
     let mut refusal: Option<(u8, &'static str, String)> = None;
     for outcome in outcomes {
         let (rank, reason, message) = match outcome {
-            // Its faults tell the reason.
+            // The route's own faults supply the reason.
             ListenerOutcome::Attached { .. } | ListenerOutcome::NoUsableRule => return None,
             ListenerOutcome::NotOneRule { rules } => (
                 4,
@@ -137,7 +137,7 @@ fn decisions_refusal<'d>(outcomes: impl Iterator<Item = &'d ListenerOutcome>) ->
     Some(refusal.map_or_else(none, |(_, reason, message)| (reason, message)))
 }
 
-/// Faults by the condition they speak through: reasons, each once and in order, and the words of all.
+/// Faults grouped by the condition that reports them: sorted, deduplicated reasons and all messages.
 struct Faults<'f>(BTreeMap<FaultCondition, Vec<&'f RouteFault>>);
 
 impl<'f> Faults<'f> {
@@ -157,7 +157,7 @@ impl<'f> Faults<'f> {
     }
 }
 
-/// The other routes that match exactly what this one matches, on a listener this parentRef leads to.
+/// A message naming the other routes with identical matches on a listener of this parentRef.
 fn overlaps(
     parent: &ParentDecision,
     listeners: &BTreeMap<Arc<str>, ListenerSummary>,
@@ -179,7 +179,7 @@ fn overlaps(
     })
 }
 
-/// The parents, or where there are too many of them those with the worst news, the last one marked.
+/// Truncates the parents to the limit, keeping those with the worst conditions and marking the last as `Aggregated`.
 fn at_most(mut parents: Vec<RouteParentStatus>, generation: i64) -> Vec<RouteParentStatus> {
     if parents.len() <= MAX_PARENTS {
         return parents;

@@ -1,4 +1,4 @@
-//! The objects we say something about: one line for each kind, with what of its status is ours.
+//! The kinds of objects that get a status from us, and which part of each status we own.
 
 use std::fmt;
 
@@ -23,7 +23,7 @@ pub enum SubjectKind {
     Route(RouteKind),
     /// A Backend.
     Backend,
-    /// An object of a kind that isn't built yet.
+    /// A policy or other object that is kept as written.
     Written(WrittenKind),
 }
 
@@ -58,7 +58,7 @@ impl SubjectKind {
         }
     }
 
-    /// What it is called.
+    /// Its API names.
     #[must_use]
     pub const fn names(self) -> KindNames {
         self.row().names()

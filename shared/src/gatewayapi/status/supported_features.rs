@@ -1,8 +1,8 @@
-//! The features of the Gateway API that we have, as GatewayClasses show them.
+//! The Gateway API features we support, as listed in GatewayClass statuses.
 
 use crate::api::gateway_api::gateway_class::SupportedFeature;
 
-/// The features, sorted: what conformance tests are run for when nothing else is said.
+/// The features, sorted. Conformance tests run for these by default.
 const SUPPORTED: &[&str] = &[
     "BackendTLSPolicy",
     "BackendTLSPolicySANValidation",
@@ -54,7 +54,7 @@ const SUPPORTED: &[&str] = &[
     "UDPRoute",
 ];
 
-/// The features, as a status has them.
+/// The features in status form.
 pub(super) fn supported_features() -> Vec<SupportedFeature> {
     SUPPORTED.iter().map(|name| SupportedFeature { name: (*name).to_owned() }).collect()
 }

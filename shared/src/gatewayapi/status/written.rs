@@ -1,4 +1,4 @@
-//! What of policies isn't done yet, field by field, and what is closed because of it.
+//! Reports the policy fields that aren't enforced, and what is closed as a result.
 
 use std::collections::BTreeMap;
 
@@ -15,13 +15,13 @@ use crate::gatewayapi::translate::Translation;
 use crate::resources::Resources;
 
 impl Statuses<'_> {
-    /// The status of a policy; `None` when it has to do with nothing of ours.
+    /// The status of a policy; `None` if it affects none of our objects.
     pub(in crate::gatewayapi) fn written(&self, id: &WrittenId) -> Option<Value> {
         self.decided(self.resources.written().with_id(id)?)
     }
 }
 
-/// The objects that have to do with something of ours and aren't done as they are written, each with what of it isn't.
+/// The policies that affect our objects but aren't enforced as written, each with a message saying why.
 #[must_use]
 pub fn not_done(resources: &Resources, translation: &Translation) -> Vec<(WrittenId, String)> {
     let mut found: BTreeMap<&WrittenId, Vec<String>> = BTreeMap::new();
@@ -36,14 +36,14 @@ pub fn not_done(resources: &Resources, translation: &Translation) -> Vec<(Writte
     for PolicyDecision { policy, faults, .. } in of_fleets.chain(of_routes) {
         faults.iter().for_each(|fault| tell(policy, fault.to_string()));
     }
-    // Some is wrong at one listener alone.
+    // Some faults occur only at one listener.
     let parents = translation.routes.values().flat_map(|fragment| &fragment.parents);
     for closed in parents.flat_map(ParentDecision::met).flat_map(|listener| &listener.closed) {
         let Closing { policy, field: _, covered: _, fault } = &closed.because;
         fault.iter().for_each(|fault| tell(policy, fault.to_string()));
     }
     let places = Places { resources, translation };
-    // Nearly all are done: only for the others it is worth looking where they stand.
+    // Nearly all policies are fully enforced, so compute ancestors only for the rest.
     let unfinished = resources.written().iter().filter_map(|object| Some((object, not_enforced(object)?)));
     for (object, words) in unfinished.filter(|(object, _)| !places.of(object).is_empty()) {
         tell(&object.id, words);

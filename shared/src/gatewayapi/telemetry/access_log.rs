@@ -19,7 +19,7 @@ use crate::values::cel;
 /// The file when none is named.
 const STDOUT: &str = "/dev/stdout";
 
-/// The access log of proxies nobody configured.
+/// The default access log.
 pub(super) fn default() -> AccessLog {
     let json = vec![JsonAccessLog { path: STDOUT.to_owned(), ..JsonAccessLog::default() }];
     AccessLog { json, ..AccessLog::default() }
@@ -45,14 +45,14 @@ pub(super) fn translate(
     Ok(Some(access_log))
 }
 
-/// What the sinks of one setting have in common.
+/// The settings shared by the sinks of one access log setting.
 struct Lines<'s> {
     format: Format<'s>,
     cel_matches: Vec<String>,
     log_type: Option<ProxyAccessLogType>,
 }
 
-/// The form of a line. Without a form, it is JSON with Envoy Gateway's own fields.
+/// The log line format. The default is JSON with Envoy Gateway's own fields.
 #[derive(Clone, Copy)]
 struct Format<'s> {
     kind: Option<ProxyAccessLogFormatType>,
@@ -123,7 +123,7 @@ fn add_setting(
     Ok(())
 }
 
-/// Checks the texts of a format that are used: those of its type, or all where it has none.
+/// Checks the format strings in use: those of the format's type, or all if it has no type.
 fn check_format(format: &ProxyAccessLogFormat) -> Result<(), Diagnostic> {
     let ProxyAccessLogFormat { r#type, text, json } = format;
     if *r#type != Some(ProxyAccessLogFormatType::Json) {
@@ -181,7 +181,7 @@ fn service(
     })
 }
 
-/// An OpenTelemetry collector: a line's text and its fields can go together where the form says neither.
+/// An OpenTelemetry sink. If the format has no type, it can send both text and attributes.
 fn open_telemetry_sink(
     collectors: &Collectors<'_, '_>,
     lines: &Lines<'_>,

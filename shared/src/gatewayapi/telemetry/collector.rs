@@ -1,4 +1,4 @@
-//! Where telemetry is sent: the backends a sink names, or the host and port it names instead.
+//! Telemetry destinations: a sink's `backendRefs`, or else its host and port.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -37,9 +37,9 @@ pub(super) struct Collectors<'p, 'a> {
 pub(super) struct Collector {
     pub(super) destination: RouteDestination,
     pub(super) traffic: Option<Arc<TrafficFeatures>>,
-    /// What it is called in requests to it; empty leaves that to Envoy.
+    /// The `:authority` of requests to it; empty for Envoy's default.
     pub(super) authority: String,
-    /// The name of its settings.
+    /// The name of its destination settings.
     setting_name: Arc<str>,
 }
 
@@ -52,7 +52,7 @@ pub(super) struct Host<'h> {
     pub(super) port: i32,
 }
 
-/// A map as pairs, by key.
+/// A map's entries, sorted by key.
 pub(super) fn entries(map: &BTreeMap<String, String>) -> Vec<MapEntry> {
     map.iter().map(|(key, value)| MapEntry { key: key.clone(), value: value.clone() }).collect()
 }
@@ -67,8 +67,8 @@ impl<'p, 'a> Collectors<'p, 'a> {
         self.proxy
     }
 
-    /// The collector that `refs` lead to, as the destination `name`, spoken to in the protocol of the sink, whatever its port
-    /// says. It has no settings when there are no references.
+    /// Resolves `refs` to the destination `name`, using the sink's protocol regardless of the port's. Without
+    /// references, the destination has no settings.
     pub(super) fn collector(
         &self,
         name: &str,
@@ -97,7 +97,7 @@ impl<'p, 'a> Collectors<'p, 'a> {
         Ok(Collector { destination, traffic, authority, setting_name })
     }
 
-    /// What one reference leads to.
+    /// Resolves one reference.
     fn setting(
         &self,
         reference: &EnvoyBackendRef,
@@ -116,7 +116,7 @@ impl<'p, 'a> Collectors<'p, 'a> {
     }
 }
 
-/// The setting with a name to ask for in TLS: no request says one, so that of the only endpoint is taken.
+/// Defaults the SNI to the hostname of the only endpoint, since there is no request to take it from.
 fn with_server_name(mut setting: DestinationSetting) -> DestinationSetting {
     if let (Some(tls), [endpoint], Some(DestinationAddressType::Fqdn)) =
         (&mut setting.tls, setting.endpoints.as_slice(), setting.address_type)
@@ -127,7 +127,7 @@ fn with_server_name(mut setting: DestinationSetting) -> DestinationSetting {
 }
 
 impl Collector {
-    /// The collector, at `host` when no references lead to it.
+    /// Falls back to `host` if no reference resolved to a backend.
     pub(super) fn or_host(mut self, host: Host<'_>) -> Self {
         if self.destination.settings.is_empty() {
             let is_address = host.name.parse::<IpAddr>().is_ok();
@@ -150,7 +150,7 @@ impl Collector {
     }
 }
 
-/// What a collector is called in requests: by its TLS name, its domain name, or the Service or Backend it is.
+/// The `:authority` for a collector: its SNI, its domain name, or the name of its Service or Backend.
 fn authority(setting: &DestinationSetting) -> String {
     if let Some(sni) = setting.tls.as_ref().and_then(|tls| tls.sni.clone()) {
         return sni;

@@ -1,12 +1,13 @@
-//! Where the proxies write what active health checks find.
+//! Where the proxies log active health check events.
 
 use crate::api::envoy_proxy::health_check_log::{self as api, ProxyHealthCheckLogEventType};
 use crate::ir::traffic::health_check::{FileEnvoyProxyHealthCheckLog, ProxyHealthCheckLog};
 
-/// The place when none is named.
+/// The default log path.
 const STDOUT: &str = "/dev/stdout";
 
-/// Reads the settings: every event unless some are picked. Without a flag Envoy writes changes only.
+/// Translates the settings: all events are logged unless `matches` selects some. Without the `always_log` flags, Envoy
+/// logs only transitions.
 pub(in crate::gatewayapi) fn translate(log: &api::ProxyHealthCheckLog) -> ProxyHealthCheckLog {
     let api::ProxyHealthCheckLog { sinks, matches } = log;
     let picked = |event| matches.is_empty() || matches.contains(&event);

@@ -19,7 +19,7 @@ pub(super) fn translate(metrics: &ProxyMetrics) -> Metrics {
     }
 }
 
-/// The collectors; of several at one address the first.
+/// The metric sinks; if several have the same address, only the first is kept.
 pub(super) fn sinks(
     collectors: &Collectors<'_, '_>,
     metrics: &ProxyMetrics,

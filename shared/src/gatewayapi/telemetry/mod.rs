@@ -1,4 +1,4 @@
-//! What the proxies of a fleet tell about themselves and the traffic: `EnvoyProxy.spec.telemetry`.
+//! The telemetry of a fleet's proxies: `EnvoyProxy.spec.telemetry`.
 
 mod access_log;
 mod collector;
@@ -21,7 +21,7 @@ use crate::ir::telemetry::tracing::Tracing;
 use crate::ir::traffic::health_check::ProxyHealthCheckLog;
 use crate::values::{SubstitutionFormat, substitution_format};
 
-/// What telemetry came to. Behind the first part that is at fault nothing is done.
+/// The translated telemetry. Translation stops at the first invalid part.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Observability {
     pub(super) access_log: Option<AccessLog>,
@@ -50,12 +50,12 @@ pub(super) fn translate(view: &View<'_>, member: &Member, merged: bool) -> Obser
     observability
 }
 
-/// A text that Envoy fills in, checked; the fault's path begins at the text.
+/// Validates a format string; the fault's path is relative to the string.
 fn checked_format(text: &str) -> Result<(), Diagnostic> {
     substitution_format::check_log_format(text).map_err(|fault| unusable(text, &fault))
 }
 
-/// Headers of requests to a collector, checked; the fault's path begins at what holds them.
+/// Validates the headers sent to a collector; the fault's path starts with `headers`.
 fn checked_headers(headers: &[HttpHeader]) -> Result<(), Diagnostic> {
     for (index, header) in headers.iter().enumerate() {
         if let Err(fault) = SubstitutionFormat::new(header.value.as_str()) {
@@ -69,7 +69,7 @@ fn unusable(text: &str, fault: &str) -> Diagnostic {
     Diagnostic::new(FieldPath::root(), INVALID_PARAMETERS, format!("{text:?} can't be used: {fault}"))
 }
 
-/// The parts in turn.
+/// Translates each part in turn.
 fn fill(
     view: &View<'_>,
     member: &Member,

@@ -1,4 +1,4 @@
-//! Tracing: the collector of spans, how many requests are traced, and what is said of each.
+//! Tracing: the span collector, sampling rates, and span tags and names.
 
 use super::collector::{Collectors, Host, entries};
 use super::{checked_format, checked_headers};
@@ -11,7 +11,7 @@ use crate::ir::destination::AppProtocol;
 use crate::ir::form::map_entry::CustomTagMapEntry;
 use crate::ir::telemetry::tracing::Tracing;
 
-/// The name spans go by when the provider doesn't say one.
+/// The default service name for spans, used if the provider sets none.
 pub(super) fn service_name(gateway: &Gateway, merged: bool) -> String {
     if merged {
         return gateway.spec.gateway_class_name.clone();
@@ -63,7 +63,7 @@ pub(super) fn translate(
     })
 }
 
-/// Checks the texts that Envoy fills in for each span or request.
+/// Validates the format strings that Envoy expands for each span or request.
 fn check_formats(tracing: &ProxyTracing) -> Result<(), Diagnostic> {
     if let Some(otel) = &tracing.provider.open_telemetry {
         checked_headers(&otel.headers).map_err(|fault| fault.within("openTelemetry").within("provider"))?;

@@ -1,4 +1,4 @@
-//! What a fleet's configuration changes about the bootstrap.
+//! Applies a fleet's bootstrap overrides.
 
 use serde_json::Value;
 
@@ -11,13 +11,13 @@ use crate::json_operations;
 /// The reason of every fault found here.
 const INVALID: &str = "Invalid";
 
-/// So many brackets may open in what is merged: reading YAML takes time by the square of those that are open.
+/// The limit on opening brackets in a value to merge: parsing YAML takes time quadratic in the number of open brackets.
 const BRACKETS: usize = 2000;
 
-/// The text of the bootstrap after what `said` changes about `document`.
+/// The bootstrap text after applying the overrides `said` to `document`.
 ///
 /// # Errors
-/// When the change can't be made; the path begins at `bootstrap`.
+/// When they can't be applied; the path begins at `bootstrap`.
 pub fn customized(document: Value, said: Option<&ProxyBootstrap>) -> Result<String, Vec<Diagnostic>> {
     let Some(said) = said else { return Ok(to_yaml(&document)) };
     let changed = changed(document, said);
@@ -28,7 +28,7 @@ fn changed(mut document: Value, said: &ProxyBootstrap) -> Result<String, Vec<Dia
     let ProxyBootstrap { r#type, value, json_patches } = said;
     let fault = |message: String| vec![Diagnostic::new(FieldPath::field("value"), INVALID, message)];
     match r#type.unwrap_or(BootstrapType::Replace) {
-        // Envoy reads it as it stands.
+        // Passed to Envoy unchanged.
         BootstrapType::Replace => value
             .clone()
             .ok_or_else(|| fault("there is nothing to replace the bootstrap with; write a value".to_owned())),

@@ -1,4 +1,4 @@
-//! JSON under construction, and the pieces that several parts of a bootstrap have.
+//! A JSON builder, and helpers shared by several parts of the bootstrap.
 
 use serde_json::{Value, json};
 
@@ -12,7 +12,7 @@ impl Document {
         self.0.insert(name.to_owned(), value);
     }
 
-    /// Sets a field where there is a value for it.
+    /// Sets a field if there is a value.
     pub(super) fn set_some(&mut self, name: &str, value: Option<Value>) {
         if let Some(value) = value {
             self.set(name, value);
@@ -31,7 +31,7 @@ pub(super) fn socket_address(address: &str, port: u32) -> Value {
     json!({ "socket_address": { "address": address, "port_value": port } })
 }
 
-/// Protocol options of a cluster that is spoken to in HTTP/2.
+/// Protocol options of an HTTP/2 cluster.
 pub(super) fn http2(options: Value, filters: Option<Value>) -> Value {
     let mut protocol = Document::default();
     protocol.set("@type", json!("type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions"));

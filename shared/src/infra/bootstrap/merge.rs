@@ -1,4 +1,4 @@
-//! A bootstrap laid over another, as protobuf merges messages.
+//! Merges one bootstrap into another with protobuf merge semantics.
 
 use prost_reflect::{DeserializeOptions, DynamicMessage, ReflectMessage as _, SerializeOptions, Value as Proto};
 use serde_json::Value;
@@ -10,21 +10,21 @@ const BOOTSTRAP: &str = "envoy.config.bootstrap.v3.Bootstrap";
 /// Merged field by field, a duration would be the seconds of one and the fraction of another.
 const DURATION: &str = "google.protobuf.Duration";
 
-/// `over` laid over `document`: plain fields replaced, messages merged, lists joined, entries of maps replaced.
+/// Merges `over` into `document`: scalars and map entries are replaced, messages merged, lists concatenated.
 ///
 /// # Errors
-/// In words, where one of them is no bootstrap.
+/// A message, when either isn't a valid bootstrap.
 pub(super) fn merged(document: &Value, over: &Value) -> Result<Value, String> {
     let mut merged = read(document)?;
     merge(&mut merged, &read(over)?);
-    // Names as they stand in Envoy's documentation: some readers know no others.
+    // Use proto field names, as in Envoy's documentation: some readers accept no others.
     let options = SerializeOptions::new().use_proto_field_name(true);
     merged
         .serialize_with_options(serde_json::value::Serializer, &options)
         .map_err(|error| format!("it can't be written as JSON: {error}"))
 }
 
-/// A bootstrap from JSON. A field this version of Envoy doesn't have is passed over, as Envoy Gateway does.
+/// Parses a bootstrap from JSON. Fields unknown to this version of Envoy are ignored, as in Envoy Gateway.
 fn read(document: &Value) -> Result<DynamicMessage, String> {
     let descriptor = message_descriptor(BOOTSTRAP).map_err(|error| error.to_string())?;
     let options = DeserializeOptions::new().deny_unknown_fields(false);

@@ -1,4 +1,4 @@
-//! The parts of a bootstrap that are about statistics: which are kept, and where they go.
+//! The stats parts of a bootstrap: the stats matcher, sinks and the Prometheus listener.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::document::{Document, http2, socket_address};
 use super::options::{IpFamily, MetricSink, MetricSinkTls, Prometheus, StatsMatcher};
 
-/// Where a proxy container finds the system's certificate authorities.
+/// The system CA bundle in a proxy container.
 const SYSTEM_CA_PATH: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 pub(super) fn stats_config(matcher: Option<&StatsMatcher>) -> Value {

@@ -1,4 +1,4 @@
-//! The configuration an Envoy starts with, before it has spoken to the xDS server.
+//! The bootstrap: the configuration an Envoy starts with, before it connects to the xDS server.
 //!
 //! It is built as one JSON document, in one place, from [`Options`]; the values are those of Envoy Gateway 1.9.
 
@@ -72,7 +72,7 @@ pub fn bootstrap(options: &Options) -> Value {
     document.into()
 }
 
-/// The bootstrap document as YAML text, as it stands in `--config-yaml`.
+/// The bootstrap document as YAML text, for `--config-yaml`.
 #[must_use]
 pub fn to_yaml(document: &Value) -> String {
     // A JSON document always has a YAML form; JSON itself is YAML, should the emitter refuse one.

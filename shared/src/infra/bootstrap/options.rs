@@ -1,4 +1,4 @@
-//! What differs between one Envoy's bootstrap and another's.
+//! The parameters of a bootstrap.
 
 use std::collections::BTreeMap;
 
@@ -8,12 +8,12 @@ pub(in crate::infra) const ADMIN_PORT: u16 = 19000;
 pub(in crate::infra) const STATS_PORT: u16 = 19001;
 /// The port a proxy container answers readiness probes on.
 pub(in crate::infra) const READY_PORT: u16 = 19003;
-/// The path readiness probes ask for.
+/// The path of readiness probes.
 pub(in crate::infra) const READY_PATH: &str = "/ready";
 /// The port of the xDS server.
 pub(in crate::infra) const XDS_PORT: u16 = 18000;
 
-/// The family of addresses an Envoy listens on for its own purposes.
+/// The IP family of an Envoy's admin interface and stats listener.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum IpFamily {
     /// IPv4 only.
@@ -30,19 +30,19 @@ pub enum IpFamily {
 pub enum Admin {
     /// On this port of loopback.
     Port(u16),
-    /// On a Unix socket that only its own user opens.
+    /// On a Unix socket that only the Envoy's user can open.
     Socket {
         /// Its path, as the Envoy sees it.
         path: String,
     },
 }
 
-/// How an Envoy proves who it is to the xDS server, and the other way round.
+/// How an Envoy and the xDS server authenticate each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum XdsTransport {
     /// No encryption: for a server on the loopback interface of the same host.
     Plaintext,
-    /// No encryption, over a Unix socket that nobody else may open: host and port don't count.
+    /// No encryption, over a Unix socket that other users can't open. Host and port are ignored.
     Socket {
         /// Its path, as the Envoy sees it.
         path: String,
@@ -74,7 +74,7 @@ impl XdsTransport {
     }
 }
 
-/// Compression of the Prometheus page.
+/// Compression of the Prometheus response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Compression {
     /// gzip.
@@ -101,7 +101,7 @@ impl Compression {
 pub struct Prometheus {
     /// The port it listens on.
     pub port: u16,
-    /// How its page is compressed, if a client asks for that.
+    /// How responses are compressed, if the client accepts it.
     pub compression: Option<Compression>,
 }
 
@@ -114,9 +114,9 @@ pub struct MetricSink {
     pub port: u32,
     /// The `:authority` of requests, when it isn't the cluster's name.
     pub authority: Option<String>,
-    /// Whether counters are sent as differences.
+    /// Whether counters are sent as deltas.
     pub report_counters_as_deltas: bool,
-    /// Whether histograms are sent as differences.
+    /// Whether histograms are sent as deltas.
     pub report_histograms_as_deltas: bool,
     /// Headers sent with every export.
     pub headers: Vec<(String, String)>,
@@ -133,31 +133,32 @@ pub struct MetricSinkTls {
     pub sni: Option<String>,
     /// Whether the system's certificate authorities are trusted.
     pub use_system_trust_store: bool,
-    /// The certificate authority to trust (PEM); wins over the system's.
+    /// The CA certificate to trust (PEM); takes precedence over the system trust store.
     pub ca_certificate: Option<Vec<u8>>,
 }
 
 /// Which statistics an Envoy keeps; an empty matcher keeps all.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StatsMatcher {
-    /// Whole names.
+    /// Exact names.
     pub exact: Vec<String>,
-    /// Beginnings of names.
+    /// Name prefixes.
     pub prefix: Vec<String>,
-    /// Ends of names.
+    /// Name suffixes.
     pub suffix: Vec<String>,
     /// RE2 expressions that match whole names.
     pub regex: Vec<String>,
 }
 
-/// What differs between one Envoy's bootstrap and another's.
+/// The parameters of a bootstrap.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Options {
     /// Host name or address of the xDS server.
     pub xds_host: String,
     /// Port of the xDS server.
     pub xds_port: u16,
-    /// How long it may stay away from an xDS server that was gone; `None`: Envoy's own 30 seconds, as Envoy Gateway has it.
+    /// The maximum backoff for reconnecting to the xDS server; `None` is Envoy's default of 30 seconds, as in Envoy
+    /// Gateway.
     pub reconnect_seconds: Option<u32>,
     /// How the connection to the xDS server is secured.
     pub transport: XdsTransport,
@@ -202,9 +203,9 @@ impl Options {
 
     /// The options of an Envoy on this host, whose xDS server listens on loopback.
     ///
-    /// As in Envoy Gateway's host mode, there is no Prometheus listener (the ports of several Envoys would meet) and no
-    /// local cluster (it would only delay the start). The admin interface is for the Envoy's own user: it has a socket in
-    /// the directory the Envoy works in.
+    /// As in Envoy Gateway's host mode, there is no Prometheus listener (the ports of several Envoys would collide) and
+    /// no local cluster (it would only delay the start). The admin interface is a socket in the Envoy's working
+    /// directory, restricted to its user.
     #[must_use]
     pub fn on_this_host(xds_host: impl Into<String>, xds_port: u16) -> Self {
         Self {

@@ -1,4 +1,4 @@
-//! What a fleet's configuration says of addresses and statistics, in the words of the bootstrap's options.
+//! Converts a fleet's IP family and metrics settings to bootstrap options.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::api::string_match::StringMatchType;
 use crate::ir::infra::{ProxyInfra, ResolvedMetricSink};
 use crate::ir::tls::TlsUpstreamConfig;
 
-/// `options` with what of it holds for an Envoy on this host.
+/// `options` with the fleet's settings that apply to an Envoy on this host.
 #[must_use]
 pub fn on_this_host(options: Options, fleet: &ProxyInfra, spec: &EnvoyProxySpec) -> Options {
     let metrics = spec.telemetry.as_ref().and_then(|telemetry| telemetry.metrics.as_ref());
@@ -23,7 +23,7 @@ pub fn on_this_host(options: Options, fleet: &ProxyInfra, spec: &EnvoyProxySpec)
     }
 }
 
-/// The family of addresses its Envoys listen on for their own purposes.
+/// The IP family of the admin interface and the stats listener.
 #[must_use]
 pub fn ip_family(spec: &EnvoyProxySpec) -> IpFamily {
     match spec.ip_family {
@@ -33,7 +33,7 @@ pub fn ip_family(spec: &EnvoyProxySpec) -> IpFamily {
     }
 }
 
-/// How the Prometheus page is compressed.
+/// How the Prometheus response is compressed.
 #[must_use]
 pub fn compression(prometheus: &ProxyPrometheusProvider) -> Option<Compression> {
     Some(match prometheus.compression.as_ref()?.r#type {
@@ -43,7 +43,7 @@ pub fn compression(prometheus: &ProxyPrometheusProvider) -> Option<Compression> 
     })
 }
 
-/// Which statistics are kept; all where nothing is said.
+/// The stats matcher; `None`, which keeps all stats, if no matches are configured.
 #[must_use]
 pub fn stats_matcher(metrics: &ProxyMetrics) -> Option<StatsMatcher> {
     let mut matcher = StatsMatcher::default();
@@ -59,7 +59,7 @@ pub fn stats_matcher(metrics: &ProxyMetrics) -> Option<StatsMatcher> {
     (!metrics.matches.is_empty()).then_some(matcher)
 }
 
-/// Collectors of its statistics: those that translation found endpoints for, or else as the configuration says them.
+/// The fleet's metric sinks: the ones translation resolved to endpoints, or else the ones in the EnvoyProxy.
 #[must_use]
 pub fn sinks(proxy: &ProxyInfra) -> Vec<MetricSink> {
     let resolved: Vec<MetricSink> = proxy.resolved_metric_sinks.iter().filter_map(resolved_sink).collect();
@@ -71,7 +71,7 @@ pub fn sinks(proxy: &ProxyInfra) -> Vec<MetricSink> {
     }
 }
 
-/// Envoy adds statistics up before it sends them, so they go to the first endpoint alone.
+/// Envoy aggregates stats before it sends them, so only the first endpoint is used.
 fn resolved_sink(sink: &ResolvedMetricSink) -> Option<MetricSink> {
     let ResolvedMetricSink {
         destination,

@@ -1,4 +1,4 @@
-//! How many pods a fleet has, by load.
+//! The HorizontalPodAutoscaler of a fleet.
 
 use k8s_openapi::api::autoscaling::v2::{
     CrossVersionObjectReference, HorizontalPodAutoscaler, HorizontalPodAutoscalerSpec, MetricSpec, MetricTarget,
@@ -34,7 +34,7 @@ pub(in crate::infra) fn autoscaler(
     }
 }
 
-/// So many percent of the CPU that pods request.
+/// A target CPU utilization, in percent of the pods' requests.
 fn cpu(percent: i32) -> MetricSpec {
     MetricSpec {
         type_: "Resource".to_owned(),

@@ -1,4 +1,4 @@
-//! The documents a fleet's Envoys read from disk: where their secrets for the xDS server are.
+//! The SDS files that point a fleet's Envoys to their credentials for the xDS server.
 //!
 //! Envoy watches these files, so rotated certificates and tokens are used without a restart.
 
@@ -9,13 +9,13 @@ use serde_json::{Value, json};
 
 use crate::infra::fleet::Fleet;
 
-/// The key of the document that says which authority signs the xDS server's certificate.
+/// The key of the SDS document for the xDS server's CA.
 pub(in crate::infra) const TRUSTED_CA: &str = "xds-trusted-ca.json";
-/// The key of the document that says which certificate proxies present.
+/// The key of the SDS document for the proxies' client certificate.
 pub(in crate::infra) const CERTIFICATE: &str = "xds-certificate.json";
-/// The key of the document that says which token proxies present.
+/// The key of the SDS document for the proxies' token.
 pub(in crate::infra) const TOKEN: &str = "xds_service_account_token.json";
-/// The key of the authority's certificate itself.
+/// The key of the CA certificate itself.
 pub(in crate::infra) const CA_CERTIFICATE: &str = "ca.crt";
 
 /// Where proxies find the token they present to the xDS server.

@@ -1,4 +1,4 @@
-//! A fleet of one pod on each node.
+//! The DaemonSet of a fleet.
 
 use k8s_openapi::api::apps::v1::{DaemonSet, DaemonSetSpec, DaemonSetUpdateStrategy};
 
@@ -10,7 +10,7 @@ use crate::infra::pod;
 /// The DaemonSet of the fleet.
 ///
 /// # Errors
-/// When its pods can't be described.
+/// When the pod template can't be built.
 pub(in crate::infra) fn daemon_set(
     fleet: &Fleet<'_>,
     said: &KubernetesDaemonSetSpec,

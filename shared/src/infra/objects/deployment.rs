@@ -1,4 +1,4 @@
-//! A fleet of so many pods.
+//! The Deployment of a fleet.
 
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec, DeploymentStrategy};
 
@@ -10,7 +10,7 @@ use crate::infra::pod;
 /// The Deployment of the fleet.
 ///
 /// # Errors
-/// When its pods can't be described.
+/// When the pod template can't be built.
 pub(in crate::infra) fn deployment(
     fleet: &Fleet<'_>,
     said: &KubernetesDeploymentSpec,
@@ -19,7 +19,7 @@ pub(in crate::infra) fn deployment(
     let pod = pod.clone().unwrap_or_default();
     let container = container.clone().unwrap_or_default();
     let said = pod::Said { pod: &pod, container: &container, init_containers };
-    // Where load decides the number of pods, saying one here would undo that decision each time it's applied.
+    // With an HPA, setting replicas would undo its scaling on every apply.
     let replicas = replicas.filter(|_| fleet.kubernetes.envoy_hpa.is_none());
     Ok(Deployment {
         metadata: fleet.object_meta(name.as_deref()),

@@ -1,4 +1,4 @@
-//! How many pods of a fleet may be missing while nodes are emptied.
+//! The PodDisruptionBudget of a fleet.
 
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -7,7 +7,7 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use crate::api::envoy_proxy::kubernetes_infra::KubernetesPodDisruptionBudgetSpec;
 use crate::infra::fleet::Fleet;
 
-/// The PodDisruptionBudget of the fleet; none where nothing is said that would make one.
+/// The PodDisruptionBudget of the fleet; `None` if `minAvailable`, `maxUnavailable` and `patch` are all unset.
 pub(in crate::infra) fn disruption_budget(
     fleet: &Fleet<'_>,
     said: &KubernetesPodDisruptionBudgetSpec,

@@ -1,4 +1,4 @@
-//! Where clients reach a fleet.
+//! The Service of a fleet.
 
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -56,7 +56,7 @@ pub(in crate::infra) fn service(fleet: &Fleet<'_>, said: &KubernetesServiceSpec)
     } else {
         spec.external_ips = some_list(addresses.clone());
     }
-    // IPv4 alone is what a cluster does by itself.
+    // IPv4 only is the cluster's default.
     match fleet.spec.ip_family {
         Some(IpFamily::Ipv6) => families(&mut spec, &["IPv6"], "SingleStack"),
         Some(IpFamily::DualStack) => families(&mut spec, &["IPv4", "IPv6"], "RequireDualStack"),
@@ -65,8 +65,7 @@ pub(in crate::infra) fn service(fleet: &Fleet<'_>, said: &KubernetesServiceSpec)
     Service { metadata, spec: Some(spec), status: None }
 }
 
-/// The labels of the pods the Service sends to, and of the Service itself: custom pod labels are among them, as
-/// Envoy Gateway has it.
+/// The Service's selector and labels. They include custom pod labels, as in Envoy Gateway.
 fn pod_labels(fleet: &Fleet<'_>) -> std::collections::BTreeMap<String, String> {
     let kubernetes = &fleet.kubernetes;
     let deployment = kubernetes.envoy_deployment.as_ref().and_then(|deployment| deployment.pod.as_ref());

@@ -1,10 +1,10 @@
-//! Who a fleet's pods are.
+//! The ServiceAccount of a fleet.
 
 use k8s_openapi::api::core::v1::ServiceAccount;
 
 use crate::infra::fleet::Fleet;
 
-/// The ServiceAccount of the fleet. Its token is mounted nowhere but where a proxy needs it for the xDS server.
+/// The ServiceAccount of the fleet. Its token is only mounted where a proxy needs it for the xDS server.
 pub(in crate::infra) fn service_account(fleet: &Fleet<'_>) -> ServiceAccount {
     ServiceAccount {
         metadata: fleet.object_meta(Some(&fleet.service_account_name())),

@@ -16,7 +16,7 @@ use crate::infra::pod::shutdown_container::seconds;
 /// The arguments of the fleet's Envoys, whose container has these resources.
 ///
 /// # Errors
-/// When what is said of the bootstrap configuration can't be applied.
+/// When the bootstrap overrides can't be applied.
 pub(in crate::infra) fn arguments(
     fleet: &Fleet<'_>,
     resources: &ResourceRequirements,
@@ -28,7 +28,7 @@ pub(in crate::infra) fn arguments(
     let LogLevels { default, components } = log_levels(&fleet.spec);
     let drain = fleet.spec.shutdown.as_ref().and_then(|shutdown| shutdown.drain_timeout);
 
-    // One element each: whoever parses them may not know `--flag=value`.
+    // Flag and value are separate elements, since a parser may not support `--flag=value`.
     let mut arguments = vec!["--service-cluster".to_owned(), fleet.service_cluster()];
     let mut add = |more: &[&str]| arguments.extend(more.iter().map(|argument| (*argument).to_owned()));
     add(&["--service-node", "$(ENVOY_POD_NAME)"]);
@@ -50,7 +50,7 @@ pub(in crate::infra) fn arguments(
 
 fn options(fleet: &Fleet<'_>, resources: &ResourceRequirements) -> Options {
     let metrics = fleet.spec.telemetry.as_ref().and_then(|telemetry| telemetry.metrics.as_ref());
-    // The dot at the end spares the search domains of the pod.
+    // The trailing dot skips the pod's DNS search domains.
     let mut options = Options::in_container(format!("{}.", fleet.settings.xds_host()), fleet.service_cluster());
     if fleet.in_gateway_namespace {
         options.transport = XdsTransport::ServiceAccountToken {
@@ -79,7 +79,7 @@ fn max_heap_bytes(resources: &ResourceRequirements) -> Option<u64> {
     Some(bytes.saturating_mul(4) / 5).filter(|bytes| *bytes > 0)
 }
 
-/// How much an Envoy logs, as its command line takes it.
+/// An Envoy's log levels, as command line values.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogLevels {
     /// `--log-level`.
@@ -88,7 +88,7 @@ pub struct LogLevels {
     pub components: String,
 }
 
-/// How much the Envoys of a fleet log.
+/// The log levels of a fleet's Envoys.
 #[must_use]
 pub fn log_levels(spec: &EnvoyProxySpec) -> LogLevels {
     let nothing = BTreeMap::new();

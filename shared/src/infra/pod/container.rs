@@ -9,7 +9,7 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use crate::api::envoy_proxy::kubernetes_infra::KubernetesContainerSpec;
 
-/// Who and where a proxy is, as its own environment tells it.
+/// The downward API variables with the proxy's namespace, pod name and zone.
 pub(super) fn environment() -> Vec<EnvVar> {
     [
         ("ENVOY_POD_NAMESPACE", "metadata.namespace"),
@@ -28,7 +28,7 @@ pub(super) fn environment() -> Vec<EnvVar> {
     .collect()
 }
 
-/// A probe that asks once every `period` seconds and gives up after so many `failures`.
+/// An HTTP probe that runs every `period` seconds, with `failures` as its failure threshold.
 pub(in crate::infra) fn probe(path: &str, port: u16, period: i32, failures: i32) -> Probe {
     Probe {
         http_get: Some(http_get(path, port)),
@@ -50,7 +50,7 @@ pub(in crate::infra) fn port(name: &str, number: u16) -> ContainerPort {
     }
 }
 
-/// The image that `said` names, or `default`. Where only a repository is said, the tag is that of the default.
+/// The image set in `said`, or `default`. If only a repository is set, the tag is that of the default.
 pub(in crate::infra) fn image(said: &KubernetesContainerSpec, default: &str) -> String {
     let (image, repository) = (said.image.as_deref(), said.image_repository.as_deref());
     let tag = default.rsplit_once(':').map_or("latest", |(_, tag)| tag);
@@ -71,7 +71,7 @@ pub(super) fn http_get(path: &str, port: u16) -> HTTPGetAction {
     }
 }
 
-/// So much CPU and memory, and no limits.
+/// CPU and memory requests, without limits.
 pub(in crate::infra) fn requests(cpu: &str, memory: &str) -> ResourceRequirements {
     let amounts = [("cpu", cpu), ("memory", memory)];
     ResourceRequirements {
@@ -82,7 +82,7 @@ pub(in crate::infra) fn requests(cpu: &str, memory: &str) -> ResourceRequirement
     }
 }
 
-/// No privileges at all. The root file system can be written: Envoy makes log files and sockets.
+/// No privileges at all. The root file system stays writable, because Envoy creates log files and sockets.
 pub(in crate::infra) fn unprivileged() -> SecurityContext {
     SecurityContext {
         allow_privilege_escalation: Some(false),

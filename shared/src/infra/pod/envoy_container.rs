@@ -41,7 +41,7 @@ pub(in crate::infra) fn container(
         startup_probe: Some(ready(10, 30)),
         readiness_probe: Some(ready(5, 1)),
         liveness_probe: Some(ready(10, 3)),
-        // The shutdown manager answers once the connections are gone, so Envoy isn't stopped before.
+        // The shutdown manager responds once connections are drained, so Envoy isn't stopped earlier.
         lifecycle: Some(Lifecycle {
             pre_stop: Some(LifecycleHandler {
                 http_get: Some(http_get(SHUTDOWN_READY_PATH, SHUTDOWN_PORT)),

@@ -16,18 +16,18 @@ use crate::diagnostic::Diagnostic;
 use crate::infra::bootstrap::options::STATS_PORT;
 use crate::infra::fleet::{Fleet, some_if_any};
 
-/// How long a proxy has to leave, in seconds, beyond the time it drains.
+/// The termination grace period beyond the drain time, in seconds.
 const GRACE_SECONDS: i64 = 300;
-/// How long a proxy drains where nothing is said, in seconds.
+/// The default drain time, in seconds.
 pub(super) const DRAIN_SECONDS: i64 = 60;
 
-/// What is said of a fleet's pods, in a Deployment or a DaemonSet.
+/// The pod settings of a fleet's Deployment or DaemonSet.
 pub(super) struct Said<'a> {
-    /// Of the pods.
+    /// The settings of the pods.
     pub(super) pod: &'a KubernetesPodSpec,
-    /// Of the Envoy container.
+    /// The settings of the Envoy container.
     pub(super) container: &'a KubernetesContainerSpec,
-    /// What runs before it.
+    /// The init containers.
     pub(super) init_containers: &'a [Container],
 }
 
@@ -56,7 +56,7 @@ pub(super) fn template(fleet: &Fleet<'_>, said: &Said<'_>) -> Result<PodTemplate
     Ok(PodTemplateSpec { metadata: Some(metadata), spec: Some(spec) })
 }
 
-/// What `said` asks for of a pod, but for its volumes, and what all pods that we make have in common.
+/// A pod spec with the settings in `said`, except volumes, and the defaults of all our pods.
 pub(super) fn as_said(said: &KubernetesPodSpec) -> PodSpec {
     let KubernetesPodSpec {
         annotations: _,
@@ -102,7 +102,7 @@ fn pod_annotations(fleet: &Fleet<'_>, said: &BTreeMap<String, String>) -> BTreeM
     annotations
 }
 
-/// How long the pod has until it's killed: five minutes more than its proxy drains.
+/// The termination grace period: the drain time plus five minutes.
 fn grace_seconds(fleet: &Fleet<'_>) -> i64 {
     let drain = fleet.spec.shutdown.as_ref().and_then(|shutdown| shutdown.drain_timeout);
     drain.map_or(DRAIN_SECONDS, |drain| drain.as_secs()).saturating_add(GRACE_SECONDS)

@@ -9,13 +9,13 @@ use crate::infra::pod::container::{environment, probe, requests, unprivileged};
 
 /// The port the shutdown manager listens on.
 pub(super) const PORT: u16 = 19002;
-/// Answers once the proxy's connections are gone: what Envoy's container waits for before it is stopped.
+/// Responds once the proxy's connections are drained. The Envoy container's `preStop` hook waits for it.
 pub(in crate::infra) const READY_PATH: &str = "/shutdown/ready";
-/// Answers as long as the shutdown manager runs.
+/// The shutdown manager's health endpoint.
 const HEALTH_PATH: &str = "/healthz";
 /// Our own program, in our own image.
 const PROGRAM: &str = "gateway-agent";
-/// How much longer than it drains the manager waits for a proxy.
+/// Added to the drain timeout to get the manager's `--ready-timeout`.
 const READY_MARGIN_SECONDS: f64 = 10.0;
 
 /// The container of the shutdown manager.
@@ -50,16 +50,16 @@ pub(in crate::infra) fn container(fleet: &Fleet<'_>, security_context: Option<&S
     }
 }
 
-/// What the container runs.
+/// The container's commands.
 struct Commands {
-    /// As long as the pod lives.
+    /// The main command.
     manager: Vec<String>,
-    /// When the pod is to leave.
+    /// The `preStop` hook.
     pre_stop: Vec<String>,
 }
 
-/// The flags are those of Envoy Gateway, and so is the program where the image is one of Envoy Gateway's: a
-/// configuration that was taken over names such an image, and it has no program of ours.
+/// The flags are Envoy Gateway's. With an Envoy Gateway image, so is the program: a migrated configuration may name
+/// such an image, which doesn't contain our binary.
 fn commands(image: &str, said: &ShutdownConfig) -> Commands {
     let ShutdownConfig { health_check_failure_delay, drain_timeout, min_drain_duration } = said;
     let program: &[&str] = if is_envoy_gateways(image) { &["envoy-gateway", "envoy"] } else { &[PROGRAM] };
@@ -73,7 +73,7 @@ fn commands(image: &str, said: &ShutdownConfig) -> Commands {
     Commands { manager, pre_stop }
 }
 
-/// Whether an image is Envoy Gateway's own, in whichever registry.
+/// Whether an image is Envoy Gateway's, in any registry.
 fn is_envoy_gateways(image: &str) -> bool {
     let name = image.split('@').next().unwrap_or_default();
     let repository = match name.rsplit_once(':') {

@@ -1,4 +1,4 @@
-//! Volumes of a fleet's pods and where its Envoys find them.
+//! Volumes and volume mounts of a fleet's pods.
 
 use k8s_openapi::api::core::v1::{
     ConfigMapVolumeSource, KeyToPath, ProjectedVolumeSource, SecretVolumeSource, ServiceAccountTokenProjection, Volume,
@@ -8,14 +8,14 @@ use k8s_openapi::api::core::v1::{
 use crate::infra::fleet::Fleet;
 use crate::infra::objects::config_map::{CA_CERTIFICATE, CERTIFICATE, TOKEN, TOKEN_FILE, TOKEN_FOLDER, TRUSTED_CA};
 
-/// The Secret of proxies in the namespace of the control plane: their certificate and the xDS server's authority.
+/// The Secret with the proxies' certificate and the xDS server's CA, in the control plane's namespace.
 const CERTIFICATES: &str = "envoy";
 /// Everyone may read, the owner may write.
 const MODE: i32 = 0o644;
 /// How long a token is valid; the kubelet renews it in time.
 const TOKEN_SECONDS: i64 = 3600;
 
-/// The volumes of the fleet's pods, those that `said` names replaced by it.
+/// The volumes of the fleet's pods; `said` overrides them by name.
 pub(in crate::infra) fn volumes(fleet: &Fleet<'_>, said: &[Volume]) -> Vec<Volume> {
     let mut volumes = Vec::new();
     if fleet.in_gateway_namespace {
@@ -30,7 +30,7 @@ pub(in crate::infra) fn volumes(fleet: &Fleet<'_>, said: &[Volume]) -> Vec<Volum
     volumes
 }
 
-/// Where the Envoy container finds its volumes, those that `said` names replaced by it.
+/// The volume mounts of the Envoy container; `said` overrides them by name.
 pub(super) fn mounts(fleet: &Fleet<'_>, said: &[VolumeMount]) -> Vec<VolumeMount> {
     let mount = |name: &str, path: &str, read_only: bool| VolumeMount {
         name: name.to_owned(),
@@ -46,7 +46,7 @@ pub(super) fn mounts(fleet: &Fleet<'_>, said: &[VolumeMount]) -> Vec<VolumeMount
     mounts
 }
 
-/// Replaces what has the same name and adds the rest at the end.
+/// Replaces items of the same name and appends the rest.
 pub(in crate::infra) fn amend<T: Clone>(list: &mut Vec<T>, said: &[T], name: impl Fn(&T) -> &str) {
     for item in said {
         match list.iter_mut().find(|known| name(known) == name(item)) {
@@ -68,7 +68,7 @@ fn certificates() -> Volume {
     }
 }
 
-/// A token that only the xDS server of this control plane takes.
+/// A projected token whose audience is this control plane's xDS server.
 fn token(fleet: &Fleet<'_>) -> Volume {
     Volume {
         name: "sa-token".to_owned(),

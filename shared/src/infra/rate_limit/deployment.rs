@@ -21,10 +21,10 @@ use crate::infra::settings::Settings;
 const CERTIFICATE_SECRET: &str = "envoy-rate-limit";
 /// Everyone may read, the owner may write.
 const MODE: i32 = 0o644;
-/// How long it may take to end, in seconds.
+/// The termination grace period, in seconds.
 const GRACE_SECONDS: i64 = 300;
 
-/// The Deployment. Where load decides the number of pods it says none, which would undo that decision each time.
+/// The Deployment. With an HPA it has no `replicas`, which would undo the scaling on every apply.
 pub(super) fn deployment(
     settings: &Settings,
     asked: &EnvoyGatewayRateLimit,
@@ -63,7 +63,7 @@ fn template(
         annotations.insert("prometheus.io/scrape".to_owned(), "true".to_owned());
     }
     annotations.extend(pod.annotations.clone());
-    // Its pods are found by our labels, so those stay.
+    // Our labels take precedence, because the selector uses them.
     let mut pod_labels = pod.labels.clone();
     pod_labels.extend(labels());
     let mut volumes = volumes(asked);

@@ -1,5 +1,4 @@
-//! What the rate limit service is told by its environment: where its counts are, who proves what to whom, and what it says of
-//! itself.
+//! The environment variables of the rate limit service: Redis, TLS and telemetry.
 
 use k8s_openapi::api::core::v1::{EnvVar, EnvVarSource, ObjectFieldSelector};
 
@@ -9,13 +8,13 @@ use crate::api::envoy_gateway::rate_limit::{
     RedisTlsSettings,
 };
 
-/// The folder of its certificate and of the authority that proxies and the control plane are known by.
+/// The folder of its certificate and of the CA that verifies proxies and the control plane.
 pub(super) const CERTIFICATES: &str = "/certs";
-/// The folder of the certificate it shows Redis.
+/// The folder of its client certificate for Redis.
 pub(super) const REDIS_CERTIFICATES: &str = "/redis-certs";
 /// The folder of [`METRICS_FILE`].
 pub(super) const METRICS_FOLDER: &str = "/etc/statsd-exporter";
-/// The file that says how its metrics are called.
+/// The file with its metric name mappings.
 pub(super) const METRICS_FILE: &str = "conf.yaml";
 /// The ConfigMap with that file.
 pub(super) const METRICS_CONFIG_MAP: &str = "statsd-exporter-config";
@@ -29,7 +28,7 @@ pub(super) fn has_metrics(asked: &EnvoyGatewayRateLimit) -> bool {
         .is_some_and(|prometheus| prometheus.disable)
 }
 
-/// What it is told wherever it runs: by whom its configuration is served, and where Redis is, as far as that is written out.
+/// The variables for every provider: its xDS configuration server, and the Redis URL if that is given literally.
 #[must_use]
 pub fn everywhere(asked: &EnvoyGatewayRateLimit, control_plane: &str) -> Vec<(&'static str, String)> {
     let mut said = vec![
@@ -54,7 +53,7 @@ pub fn everywhere(asked: &EnvoyGatewayRateLimit, control_plane: &str) -> Vec<(&'
     said
 }
 
-/// What it is told of the Redis at `url`.
+/// The variables for the Redis at `url`.
 #[must_use]
 pub fn said_of_redis(url: &str) -> Vec<(&'static str, String)> {
     [("REDIS_URL", url.to_owned())].into_iter().chain(redis::variables(url)).collect()
@@ -68,7 +67,7 @@ pub(super) fn in_cluster(asked: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<
         ("GRPC_SERVER_USE_TLS", "true".to_owned()),
         ("GRPC_SERVER_TLS_CERT", file(CERTIFICATES, "tls.crt")),
         ("GRPC_SERVER_TLS_KEY", file(CERTIFICATES, "tls.key")),
-        // Without it, whoever reaches the port may use up the limits of others.
+        // Without client certificates, anyone who can reach the port could use up others' rate limits.
         ("GRPC_CLIENT_TLS_CACERT", file(CERTIFICATES, "ca.crt")),
         ("CONFIG_GRPC_XDS_SERVER_USE_TLS", "true".to_owned()),
         ("CONFIG_GRPC_XDS_CLIENT_TLS_CERT", file(CERTIFICATES, "tls.crt")),
@@ -105,13 +104,13 @@ pub(super) fn in_cluster(asked: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<
     variables
 }
 
-/// Whether it proves to Redis who it is.
+/// Whether it presents a client certificate to Redis.
 pub(super) fn shows_redis_a_certificate(asked: &EnvoyGatewayRateLimit) -> bool {
     let tls = asked.backend.redis.as_ref().and_then(|redis| redis.tls.as_ref());
     tls.is_some_and(|RedisTlsSettings { certificate_ref }| certificate_ref.is_some())
 }
 
-/// Where its traces go; nothing where nobody collects them.
+/// The tracing variables; empty if no collector is configured.
 fn traces(asked: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<(&'static str, String)> {
     let telemetry = asked.telemetry.as_ref();
     let tracing = telemetry.and_then(|RateLimitTelemetry { metrics: _, tracing }| tracing.as_ref());

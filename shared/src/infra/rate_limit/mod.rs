@@ -1,5 +1,4 @@
-//! The service that counts requests for all proxies (envoyproxy/ratelimit): its objects, called as Envoy Gateway calls them, and
-//! what it is started with.
+//! The global rate limit service (envoyproxy/ratelimit): its objects, named as in Envoy Gateway, and its environment.
 
 mod deployment;
 pub mod environment;
@@ -30,13 +29,13 @@ use crate::infra::patch::{Patch, finished};
 use crate::infra::settings::Settings;
 use crate::strategic_merge::{AUTOSCALER, DISRUPTION_BUDGET, Shape, WORKLOAD};
 
-/// The name of the service, and by which it asks for its configuration.
+/// The name of the service, and its xDS node ID.
 pub const NAME: &str = "envoy-ratelimit";
-/// Where proxies ask it.
+/// The gRPC port that proxies call.
 pub const PORT: u16 = 8081;
 /// Where the control plane serves its configuration.
 pub const CONFIGURATION_PORT: u16 = 18001;
-/// Where it says whether it is well.
+/// The port of its health check.
 const HEALTH_PORT: u16 = 8080;
 /// Where Prometheus reads its metrics.
 const METRICS_PORT: u16 = 19001;
@@ -48,10 +47,10 @@ pub const LABELS: [(&str, &str); 3] = [
     ("app.kubernetes.io/managed-by", "envoy-gateway"),
 ];
 
-/// The objects of the service, in the order they are applied; none where the configuration doesn't ask for it.
+/// The objects of the service, in the order they are applied; empty if rate limiting isn't configured.
 ///
 /// # Errors
-/// With every reason why it can't be made, by field of the configuration.
+/// Every fault that prevents rendering, with its field in the configuration.
 pub fn render(settings: &Settings) -> Result<Vec<InfraObject>, Vec<Diagnostic>> {
     let Some(asked) = &settings.file.rate_limit else { return Ok(Vec::new()) };
     let mut faults = check(asked, &settings.controller_namespace);
@@ -86,7 +85,7 @@ fn patch<'a>(said: Option<&'a KubernetesPatchSpec>, field: &'static str, shape: 
     said.map(|said| Patch { said, field, provider_in: &[], shape })
 }
 
-/// What is wrong with the Redis server that is named, for a service whose Secrets are in `namespace`.
+/// Validates the Redis settings of a service whose Secrets are in `namespace`.
 #[must_use]
 pub fn check(asked: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<Diagnostic> {
     let RateLimitDatabaseBackend { r#type: _, redis } = &asked.backend;

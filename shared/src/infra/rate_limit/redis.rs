@@ -1,15 +1,15 @@
-//! The address of Redis: what is wrong with it, and what the rate limit service has to be told beside it. One server is
-//! `redis.example:6379`, a cluster `a:6379,b:6379`, and of Sentinel the name of the master comes first: `shop,a:26379,b:26379`.
-//! With a password each address is `redis://:PASSWORD@redis.example:6379`.
+//! Validates the Redis URL and derives the rate limit service's variables from it. One server is `redis.example:6379`,
+//! a cluster `a:6379,b:6379`, and with Sentinel the name of the master comes first: `shop,a:26379,b:26379`. With a
+//! password each address is `redis://:PASSWORD@redis.example:6379`.
 
-/// What goes before an address with a password.
+/// The prefix of an address with a password.
 const SCHEME: &str = "redis://";
 
-/// What is wrong with `url`, in words.
+/// The error message for `url`, if it is invalid.
 pub(super) fn fault(url: &str) -> Option<String> {
     let has_port = |address: &str| {
         let host = host(address);
-        // A socket of this host has none.
+        // A Unix socket has no port.
         host.starts_with('/')
             || host.rsplit_once(':').is_some_and(|(name, port)| !name.is_empty() && port.parse::<u16>().is_ok())
     };
@@ -19,20 +19,20 @@ pub(super) fn fault(url: &str) -> Option<String> {
         if address.starts_with("rediss://") {
             return Some("can't ask for TLS: write redis:// and set `tls: {}` beside url".to_owned());
         }
-        // Passwords aren't repeated.
+        // Keep passwords out of the message.
         let shown = host(address);
         (!has_port(address)).then(|| format!("names no port in {shown:?}: write an address such as redis.example:6379"))
     })
 }
 
-/// The variables that say what sort of Redis `url` leads to, and who we are there.
+/// The variables for the type of Redis at `url` and its credentials.
 pub(super) fn variables(url: &str) -> Vec<(&'static str, String)> {
     if !url.contains(',') {
-        // The service reads it whole.
+        // The service parses a single URL itself.
         return Vec::new();
     }
     let sort = if is_sentinel(url) { "sentinel" } else { "cluster" };
-    // Members that it hears of from others have no password in their addresses.
+    // The addresses of discovered members carry no password.
     let credentials = url.split(',').find_map(|address| Some(address.strip_prefix(SCHEME)?.rsplit_once('@')?.0));
     let credentials =
         credentials.map(|said| if said.starts_with(':') { format!("default{said}") } else { said.to_owned() });

@@ -1,9 +1,9 @@
-//! How the metrics of the rate limit service are called. It names them by the path of what is counted; dashboards for Envoy
-//! Gateway know them by a few names, with the domain and the first keys as labels.
+//! Maps the metric names of the rate limit service. The service names metrics by descriptor path; Envoy Gateway
+//! dashboards expect a few fixed names, with the domain and the first keys as labels.
 
 use serde_json::{Value, json};
 
-/// What is counted of each limit.
+/// The counters of each limit.
 const OF_LIMITS: [&str; 5] = ["near_limit", "over_limit", "total_hits", "within_limit", "shadow_mode"];
 
 /// The mapping, as the exporter of the service reads it.

@@ -1,4 +1,4 @@
-//! Accounts, roles and bindings: what the table asks for, for the mode the control plane runs in.
+//! ServiceAccounts, roles and bindings, generated from the table of permissions for the control plane's mode.
 
 mod readers;
 pub mod table;
@@ -10,7 +10,7 @@ use super::object::{InstallKind, InstallObject, Step};
 use super::options::Options;
 use super::{NAME, certificates, labels};
 
-/// One role: its name after the common prefix, that of its binding, where it counts, and what it is for.
+/// One role: its name and its binding's name (without the common prefix), its namespaces and its scopes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Role {
     name: String,
@@ -21,7 +21,7 @@ struct Role {
     scopes: Vec<Scope>,
 }
 
-/// Who has a role.
+/// The ServiceAccount a role is bound to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Account {
     Agent,
@@ -39,7 +39,7 @@ pub(super) fn objects(options: &Options) -> Vec<InstallObject> {
     objects
 }
 
-/// An account. Pods that need its token say so themselves.
+/// A ServiceAccount. Pods that need its token enable automounting themselves.
 fn account(options: &Options, name: &str) -> InstallObject {
     let content = json!({
         "metadata": labels::metadata(options, name),
@@ -140,7 +140,7 @@ impl Role {
     }
 }
 
-/// The rules of a role that is for `scopes`.
+/// The rules of a role with `scopes`.
 fn rules(scopes: &[Scope], mode: &Mode, namespace: &str) -> Vec<Value> {
     let needs = NEEDS.iter().filter(|need| scopes.contains(&need.scope) && need.when.holds(mode));
     needs
@@ -156,7 +156,7 @@ fn rules(scopes: &[Scope], mode: &Mode, namespace: &str) -> Vec<Value> {
         .collect()
 }
 
-/// The rules about kinds that only extension servers know.
+/// The rules for kinds registered by extension servers.
 fn for_extensions(mode: &Mode) -> impl Iterator<Item = Value> {
     mode.extensions.iter().flat_map(|(group, plural)| {
         Mode::FOR_EXTENSIONS.map(|(verbs, of_status)| {

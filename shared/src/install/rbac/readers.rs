@@ -1,4 +1,5 @@
-//! Those who ask the agent: everybody the API server knows may reach it, and then gets what they may read themselves.
+//! RBAC for clients of the agent's API. Every authenticated user may reach it, and sees only what their own permissions
+//! allow.
 
 use serde_json::{Value, json};
 
@@ -6,19 +7,19 @@ use crate::install::object::{InstallKind, InstallObject, Step};
 use crate::install::options::Options;
 use crate::install::{AUTHORITY_CONFIG_MAP, NAME, labels};
 
-/// Where the API server publishes the authority of client certificates, and the role that lets one read it.
+/// The namespace where the API server publishes its client CA, and the Role that allows reading it.
 const CLIENT_AUTHORITY: (&str, &str) = ("kube-system", "extension-apiserver-authentication-reader");
 
-/// The role of those who ask, its binding, and the agent's right to know their certificates.
+/// The clients' Role and its binding, and the binding that lets the agent read the client CA.
 pub(super) fn objects(options: &Options) -> Vec<InstallObject> {
     let full = labels::full_name(&options.instance);
     let ask = format!("{NAME}-ask");
     let role = json!({
         "metadata": labels::metadata(options, &ask),
         "rules": [
-            // The tunnel to the API, through the API server's proxy.
+            // Access to the agent's API through the API server's service proxy.
             rule("services/proxy", &format!("{NAME}:api")),
-            // How to tell the agent from somebody else.
+            // The CA certificate to verify the agent with.
             rule("configmaps", AUTHORITY_CONFIG_MAP),
         ],
     });

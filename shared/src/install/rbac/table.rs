@@ -1,4 +1,4 @@
-//! What the control plane needs rights for, and why: the one table all roles are made from.
+//! The permissions the control plane needs, and why. All roles are generated from this table.
 
 use std::collections::BTreeSet;
 
@@ -6,21 +6,21 @@ use crate::api::kinds::{ENVOY_GATEWAY, GATEWAY_API, ObjectKind};
 use crate::config::Config;
 use crate::install::options::Options;
 
-/// What of the configuration decides about rights.
+/// The settings that affect permissions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mode {
-    /// The namespaces that are watched; none named means all.
+    /// The watched namespaces; empty means all.
     pub watched: Vec<String>,
     /// Proxies run in the namespaces of their Gateways.
     pub gateway_namespaces: bool,
-    /// Proxies are told their zone.
+    /// The topology injector is enabled.
     pub topology_injector: bool,
-    /// The kinds that extension servers know, as group and plural.
+    /// The kinds registered by extension servers, as group and plural.
     pub extensions: Vec<(String, String)>,
 }
 
 impl Mode {
-    /// What `options` say.
+    /// The mode that `options` configure.
     pub(super) fn of(options: &Options) -> Self {
         let watched: BTreeSet<_> = options.config.file.watched_namespaces().iter().cloned().collect();
         Self {
@@ -35,22 +35,22 @@ impl Mode {
         }
     }
 
-    /// What is done with objects of extension servers: verbs, and whether it is about their statuses.
+    /// The verbs for extension servers' kinds, and whether they apply to the status subresource.
     pub(super) const FOR_EXTENSIONS: [(&'static [&'static str], bool); 2] = [(READ, false), (WRITE_STATUS, true)];
 }
 
-/// Where a right is needed.
+/// Where a permission is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Scope {
-    /// In the whole cluster: kinds without a namespace.
+    /// Cluster-wide, for cluster-scoped kinds.
     Cluster,
-    /// Where objects are watched.
+    /// In the watched namespaces.
     Watched,
     /// In the control plane's own namespace.
     Controller,
     /// Where proxies run.
     Fleet,
-    /// The leader's, in the control plane's own namespace.
+    /// In the control plane's own namespace, for leader election.
     Leader,
     /// In the control plane's own namespace, for the Job that makes certificates.
     Certificates,
@@ -58,14 +58,14 @@ pub enum Scope {
     CertificatesCluster,
 }
 
-/// When a right is needed.
+/// When a permission is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum When {
     /// Always.
     Always,
     /// When proxies run in the namespaces of their Gateways.
     GatewayNamespaceMode,
-    /// When proxies are told their zone.
+    /// When the topology injector is enabled.
     TopologyInjector,
 }
 
@@ -79,33 +79,33 @@ impl When {
     }
 }
 
-/// One need.
+/// One required permission.
 #[derive(Clone, Copy, Debug)]
 pub struct Need {
-    /// Where.
+    /// Where it is needed.
     pub scope: Scope,
-    /// When.
+    /// When it is needed.
     pub when: When,
     /// The API group; empty for the core.
     pub group: &'static str,
     /// The resources.
     pub resources: Resources,
-    /// The names it is limited to; none for all. `{namespace}` stands for the control plane's.
+    /// Its `resourceNames`; empty for all. `{namespace}` stands for the control plane's namespace.
     pub names: &'static [&'static str],
-    /// What is done with them.
+    /// The verbs.
     pub verbs: &'static [&'static str],
-    /// What for, as the documentation says it.
+    /// Why it is needed, as shown in the documentation.
     pub why: &'static str,
 }
 
-/// What a need is about.
+/// The resources a permission covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resources {
-    /// These resources, with `/status` and the like.
+    /// These resources, which may be subresources such as `/status`.
     Named(&'static [&'static str]),
-    /// The kinds of the group that are read in namespaces.
+    /// The namespaced kinds of the group that we read.
     Kinds,
-    /// Their statuses, where we write them.
+    /// Their status subresources, for the kinds whose status we write.
     Statuses,
 }
 
@@ -123,12 +123,12 @@ const fn need(
     Need { scope, when: When::Always, group, resources: Resources::Named(resources), names: &[], verbs, why }
 }
 
-/// What is read in namespaces of the kinds of a group.
+/// Permission to read the namespaced kinds of a group.
 const fn kinds(group: &'static str, why: &'static str) -> Need {
     Need { resources: Resources::Kinds, ..need(Scope::Watched, group, &[], READ, why) }
 }
 
-/// The statuses we write in namespaces of the kinds of a group.
+/// Permission to write the statuses of the namespaced kinds of a group.
 const fn statuses(group: &'static str) -> Need {
     Need { resources: Resources::Statuses, ..need(Scope::Watched, group, &[], WRITE_STATUS, "statuses") }
 }
@@ -159,7 +159,7 @@ impl Need {
     }
 }
 
-/// Everything that is needed.
+/// All required permissions.
 pub const NEEDS: &[Need] = &[
     need(Scope::Cluster, "", &["nodes"], READ, "addresses of node ports, zones of proxies"),
     need(Scope::Cluster, "", &["namespaces"], READ, "selectors of namespaces"),

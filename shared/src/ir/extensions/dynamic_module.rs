@@ -8,7 +8,7 @@ use serde_json::Value;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct DynamicModule {
-    /// Unique name; the filter goes by it.
+    /// Unique name, used in the filter name.
     #[serde(default)]
     pub name: String,
     /// Its path inside the proxy.
@@ -24,10 +24,10 @@ pub struct DynamicModule {
     /// Whether it stays loaded.
     #[serde(default)]
     pub do_not_close: bool,
-    /// Whether its symbols are visible to others.
+    /// Whether its symbols are visible to other libraries.
     #[serde(default)]
     pub load_globally: bool,
-    /// Whether it answers itself.
+    /// Whether it is a terminal filter, which produces the response itself.
     #[serde(default)]
     pub terminal_filter: bool,
 }
@@ -36,10 +36,10 @@ pub struct DynamicModule {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RemoteDynamicModuleSource {
-    /// From here.
+    /// The URL to fetch it from.
     #[serde(default)]
     pub url: String,
-    /// With this hash.
+    /// Its expected SHA-256 hash.
     #[serde(default)]
     pub sha256: String,
 }

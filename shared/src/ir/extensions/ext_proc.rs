@@ -11,42 +11,42 @@ use std::sync::Arc;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ExtProc {
-    /// Unique name; the filter goes by it.
+    /// Unique name, used in the filter name.
     #[serde(default)]
     pub name: String,
     /// The server.
     #[serde(default)]
     pub destination: RouteDestination,
-    /// How the server is used.
+    /// Traffic settings for calls to the server.
     pub traffic: Option<Arc<TrafficFeatures>>,
     /// The authority header.
     #[serde(default)]
     pub authority: String,
-    /// How long each answer may take.
+    /// Timeout for each response from the processor.
     pub message_timeout: Option<Duration>,
-    /// Whether its answers are ignored.
+    /// Whether its responses are ignored.
     pub shadow_mode: Option<bool>,
     /// Whether requests pass when it fails.
     pub fail_open: Option<bool>,
     /// Whether it sees request headers.
     #[serde(default, skip_serializing_if = "is_default")]
     pub request_header_processing: bool,
-    /// How it sees request bodies.
+    /// How request bodies are sent to it.
     pub request_body_processing_mode: Option<ExtProcBodyProcessingMode>,
     /// Whether it sees response headers.
     #[serde(default, skip_serializing_if = "is_default")]
     pub response_header_processing: bool,
-    /// How it sees response bodies.
+    /// How response bodies are sent to it.
     pub response_body_processing_mode: Option<ExtProcBodyProcessingMode>,
-    /// Attributes it is told with requests.
+    /// Attributes sent to it with requests.
     pub request_attributes: Vec<String>,
-    /// Attributes it is told with responses.
+    /// Attributes sent to it with responses.
     pub response_attributes: Vec<String>,
-    /// Metadata it is told.
+    /// Metadata namespaces forwarded to it.
     pub forwarding_metadata_namespaces: Vec<String>,
-    /// Metadata it may set.
+    /// Metadata namespaces it may write to.
     pub receiving_metadata_namespaces: Vec<String>,
-    /// Whether it may change what it sees.
+    /// Whether it may override the processing mode.
     #[serde(default, skip_serializing_if = "is_default")]
     pub allow_mode_override: bool,
     /// The status when it fails.

@@ -8,7 +8,7 @@ use serde_json::Value;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Lua {
-    /// Unique name; the filter goes by it.
+    /// Unique name, used in the filter name.
     #[serde(rename = "Name", default, alias = "name")]
     pub name: String,
     /// The source.

@@ -1,4 +1,4 @@
-//! What extension policies say of a route.
+//! Extension policy settings of a route.
 
 pub mod dynamic_module;
 pub mod ext_proc;
@@ -10,7 +10,7 @@ use ext_proc::ExtProc;
 use lua::Lua;
 use wasm::Wasm;
 
-/// Everything extension policies say.
+/// All extension policy settings.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct EnvoyExtensionFeatures {

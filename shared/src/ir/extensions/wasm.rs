@@ -8,7 +8,7 @@ use serde_json::Value;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Wasm {
-    /// Unique name; the filter goes by it.
+    /// Unique name, used in the filter name.
     #[serde(default)]
     pub name: String,
     /// The root id inside the module.
@@ -34,13 +34,13 @@ pub struct Wasm {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct HttpWasmCode {
-    /// From here.
+    /// The URL the proxy fetches it from.
     #[serde(rename = "servingURL", default)]
     pub serving_url: String,
-    /// With this hash.
+    /// Its expected SHA-256 hash.
     #[serde(default)]
     pub sha256: String,
-    /// Where it came from in the first place.
+    /// The URL it was originally downloaded from.
     #[serde(rename = "originalDownloadingURL", default)]
     pub original_downloading_url: String,
 }

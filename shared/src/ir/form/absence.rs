@@ -18,7 +18,7 @@ pub(crate) fn null_as_default<'de, T: Default + Deserialize<'de>, D: Deserialize
     Ok(Option::deserialize(deserializer)?.unwrap_or_default())
 }
 
-/// Decodes the empty string and null as none, for words that have no empty member.
+/// Decodes the empty string and null as `None`, for enums that have no empty variant.
 pub(crate) fn empty_as_none<'de, T: DeserializeOwned, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Option<T>, D::Error> {

@@ -9,7 +9,7 @@ use serde::Serializer;
 use serde::de::Error;
 use std::fmt;
 
-/// What stands for a secret that was taken out.
+/// The placeholder for a redacted secret.
 const REDACTED: &str = "[redacted]";
 
 /// Bytes that may be shown. Clones share them.
@@ -116,7 +116,7 @@ impl<'de> Deserialize<'de> for PrivateBytes {
     }
 }
 
-/// How bytes may be written.
+/// The accepted serialized forms of bytes.
 #[derive(Deserialize)]
 #[serde(untagged)]
 enum Written {
@@ -125,7 +125,7 @@ enum Written {
     Null(()),
 }
 
-/// Decodes base64 or a list of numbers; null is empty, and a taken-out secret stays what it says.
+/// Decodes base64 or a list of numbers. Null is empty, and the `[redacted]` placeholder is kept as is.
 fn decode<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bytes::Bytes, D::Error> {
     let text = match Written::deserialize(deserializer)? {
         Written::Base64(text) => text,

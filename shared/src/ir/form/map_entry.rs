@@ -1,4 +1,4 @@
-//! Key-value pairs, in lists so that their order is the writer's.
+//! Key-value pairs, stored in lists to preserve their order.
 
 use crate::api::envoy_proxy::tracing::CustomTag;
 use serde::Deserialize;

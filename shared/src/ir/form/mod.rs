@@ -1,4 +1,4 @@
-//! How the intermediate representation is written: what counts as absent, byte strings, pairs.
+//! Serialization helpers for the IR: absent values, byte strings, key-value pairs.
 
 pub(super) mod absence;
 pub mod bytes;

@@ -2,7 +2,7 @@
 
 use crate::api::duration::Duration;
 
-/// Timeouts towards clients.
+/// Timeouts of client connections and requests.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClientTimeout {

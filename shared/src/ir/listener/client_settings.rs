@@ -20,7 +20,7 @@ pub struct PathSettings {
     /// Whether adjacent slashes become one.
     #[serde(default)]
     pub merge_slashes: bool,
-    /// What happens to `%2F` and `%5C`; none leaves it to Envoy.
+    /// What to do with `%2F` and `%5C`; Envoy's default if not set.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "empty_as_none")]
     pub escaped_slashes_action: Option<PathEscapedSlashAction>,
 }
@@ -108,9 +108,9 @@ pub struct Http2KeepaliveSettings {
     pub interval: Option<Duration>,
     /// How long to wait for the answer.
     pub timeout: Option<Duration>,
-    /// Random share of the interval to add, in percent.
+    /// Random jitter added to the interval, in percent.
     pub interval_jitter: Option<u32>,
-    /// How long a connection may be quiet before a PING precedes new streams.
+    /// How long a connection may be idle before a PING is sent ahead of a new stream.
     pub idle_interval: Option<Duration>,
 }
 
@@ -138,7 +138,7 @@ pub struct HeaderSettings {
     pub disable_rate_limit_headers: bool,
     /// Treatment of `x-forwarded-client-cert`.
     pub x_forwarded_client_cert: Option<XForwardedClientCert>,
-    /// What happens to headers with underscores in their name; none leaves it to Envoy.
+    /// What to do with headers that have underscores in their name; Envoy's default if not set.
     #[serde(deserialize_with = "empty_as_none")]
     pub with_underscores_action: Option<WithUnderscoresAction>,
     /// What happens to `x-request-id`.
@@ -158,6 +158,6 @@ pub struct HeaderSettings {
     pub late_remove_response_headers_on_match: Vec<StringMatch>,
 }
 
-/// HTTP/3 is served; it has no options.
+/// Enables HTTP/3; it has no options.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Http3Settings {}

@@ -1,6 +1,6 @@
-//! Where the locations of client addresses come from.
+//! GeoIP providers, which locate client addresses.
 
-/// A source of locations.
+/// A GeoIP provider.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GeoIpProvider {

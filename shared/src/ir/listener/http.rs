@@ -29,28 +29,29 @@ pub struct HttpListener {
     /// Name, address and port.
     #[serde(flatten)]
     pub core: CoreListenerDetails,
-    /// Hostnames it serves; `*` stands for all.
+    /// Hostnames it serves; `*` matches all.
     #[serde(default, deserialize_with = "null_as_default")]
     #[serde_with(skip_apply)]
     pub hostnames: Vec<String>,
     /// TLS termination; none on cleartext listeners.
     pub tls: Option<TlsConfig>,
-    /// Whether its certificates also fit another listener of the port, which rules out HTTP/2 connection reuse.
+    /// Whether its certificates overlap with those of another listener on the port, which rules out HTTP/2 connection
+    /// reuse.
     #[serde(default, skip_serializing_if = "is_default")]
     pub tls_overlaps: bool,
-    /// Routes in the order Envoy is to try them; shared with the fragments they were made as.
+    /// Routes in the order Envoy matches them; shared with the fragments they come from.
     #[serde(default, deserialize_with = "null_as_default", skip_serializing_if = "is_default")]
     pub routes: Arc<[Arc<HttpRoute>]>,
     /// Keepalive of client connections.
     pub tcp_keepalive: Option<TcpKeepalive>,
-    /// What happens to headers on the way in and out.
+    /// Request and response header handling.
     pub headers: Option<HeaderSettings>,
     /// PROXY protocol expected from clients.
     pub proxy_protocol: Option<ProxyProtocolSettings>,
-    /// How the client's address is found.
+    /// How the client's IP address is detected.
     #[serde(rename = "clientIPDetection")]
     pub client_ip_detection: Option<ClientIpDetectionSettings>,
-    /// Where locations of client addresses come from.
+    /// The GeoIP provider for client addresses.
     #[serde(rename = "geoIPProvider")]
     pub geo_ip_provider: Option<GeoIpProvider>,
     /// Normalization of request paths.
@@ -68,7 +69,7 @@ pub struct HttpListener {
     pub grpc: Option<GrpcSettings>,
     /// A path on which the proxy itself answers health checks.
     pub health_check: Option<HealthCheckSettings>,
-    /// Timeouts towards clients.
+    /// Timeouts of client connections and requests.
     pub timeout: Option<ClientTimeout>,
     /// Limits and buffers of client connections.
     pub connection: Option<ClientConnection>,
@@ -78,7 +79,7 @@ pub struct HttpListener {
     /// Set the scheme header from the upstream connection.
     #[serde(default, skip_serializing_if = "is_default")]
     pub match_backend_scheme: bool,
-    /// What the request id extension does with the trace.
+    /// How the request ID extension takes part in tracing.
     #[serde(rename = "requestID")]
     pub request_id: Option<RequestIdExtensionAction>,
 }

@@ -1,4 +1,4 @@
-//! Routes of listeners below HTTP, whichever transport they have.
+//! Routes of TCP, TLS and UDP listeners.
 
 use std::sync::Arc;
 
@@ -6,10 +6,10 @@ use super::tcp::TcpRoute;
 use super::udp::UdpRoute;
 use crate::ir::destination::RouteDestination;
 
-/// An IR route below HTTP.
+/// A TCP, TLS or UDP route in the IR.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Layer4Route {
-    /// On a TCP or TLS listener. How TLS is terminated is filled in from the listener when they are put together.
+    /// On a TCP or TLS listener. TLS termination is filled in from the listener during assembly.
     Tcp(Arc<TcpRoute>),
     /// On a UDP listener.
     Udp(Arc<UdpRoute>),

@@ -32,7 +32,7 @@ pub struct TcpListener {
     pub tcp_keepalive: Option<TcpKeepalive>,
     /// PROXY protocol expected from clients.
     pub proxy_protocol: Option<ProxyProtocolSettings>,
-    /// Timeouts towards clients.
+    /// Timeouts of client connections.
     pub timeout: Option<ClientTimeout>,
     /// Limits and buffers of client connections.
     pub connection: Option<ClientConnection>,
@@ -47,7 +47,7 @@ pub struct TcpRoute {
     /// Unique in its listener.
     #[serde(default)]
     pub name: String,
-    /// The name its statistics go by.
+    /// The name used in its statistics.
     pub stat_name: Option<String>,
     /// How TLS is matched or terminated.
     pub tls: Option<Tls>,
@@ -55,13 +55,13 @@ pub struct TcpRoute {
     pub destination: Option<Arc<RouteDestination>>,
     /// Keepalive of upstream connections.
     pub tcp_keepalive: Option<TcpKeepalive>,
-    /// How endpoints are chosen.
+    /// The load balancing policy.
     pub load_balancer: Option<LoadBalancer>,
-    /// Timeouts towards upstreams.
+    /// Upstream timeouts.
     pub timeout: Option<Timeout>,
-    /// Limits towards upstreams.
+    /// Circuit breaker limits.
     pub circuit_breaker: Option<CircuitBreaker>,
-    /// How upstreams' health is found out.
+    /// Upstream health checks.
     pub health_check: Option<HealthCheck>,
     /// PROXY protocol sent to upstreams.
     pub proxy_protocol: Option<ProxyProtocol>,
@@ -69,11 +69,11 @@ pub struct TcpRoute {
     pub metadata: Option<Arc<ResourceMetadata>>,
     /// Buffers of upstream connections.
     pub backend_connection: Option<BackendConnection>,
-    /// Connections opened ahead of need.
+    /// Preconnect settings.
     pub preconnect: Option<Preconnect>,
-    /// How names of upstreams are resolved.
+    /// DNS settings for upstreams.
     pub dns: Option<Dns>,
-    /// Who may connect.
+    /// Authorization rules for connections.
     pub authorization: Option<Authorization>,
 }
 
@@ -87,7 +87,7 @@ pub struct Tls {
     pub terminate: Option<TlsConfig>,
 }
 
-/// Server names a connection must ask for.
+/// The SNI names a connection must match.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TlsInspectorConfig {

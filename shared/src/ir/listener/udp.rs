@@ -26,8 +26,8 @@ pub struct UdpRoute {
     pub name: String,
     /// Where datagrams go.
     pub destination: Option<Arc<RouteDestination>>,
-    /// How endpoints are chosen.
+    /// The load balancing policy.
     pub load_balancer: Option<LoadBalancer>,
-    /// How names of upstreams are resolved.
+    /// DNS settings for upstreams.
     pub dns: Option<Dns>,
 }

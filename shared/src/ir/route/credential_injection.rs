@@ -6,7 +6,7 @@ use crate::ir::form::bytes::PrivateBytes;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct CredentialInjection {
-    /// Unique name; the filter and secret go by it.
+    /// Unique name, used in the filter and secret names.
     #[serde(default)]
     pub name: String,
     /// The header to write; Authorization when not set.

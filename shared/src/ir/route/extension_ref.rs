@@ -1,4 +1,4 @@
-//! Objects of kinds only an extension server knows.
+//! Objects of custom kinds that are handled by an extension server.
 
 use std::sync::Arc;
 

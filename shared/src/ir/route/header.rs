@@ -15,7 +15,7 @@ pub struct AddHeader {
     /// Its values.
     #[serde(default, deserialize_with = "null_as_default")]
     pub value: Vec<SubstitutionFormat>,
-    /// Whether they join existing values instead of replacing them.
+    /// Whether the values are appended to existing ones instead of replacing them.
     #[serde(default)]
     pub append: bool,
     /// Whether the header is left alone when it is there already.

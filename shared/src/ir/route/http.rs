@@ -26,21 +26,21 @@ pub struct HttpRoute {
     /// Unique in its listener; also the name of the Envoy route.
     #[serde(default)]
     pub name: Arc<str>,
-    /// The name its statistics go by.
+    /// The name used in its statistics.
     pub stat_name: Option<Arc<str>>,
-    /// The hostname it is for; `*` stands for all.
+    /// The hostname it is for; `*` matches all.
     #[serde(default)]
     pub hostname: Arc<str>,
     /// Whether its upstreams speak HTTP/2 (gRPC routes).
     #[serde(rename = "isHTTP2", default)]
     pub is_http2: bool,
-    /// What the path must be.
+    /// The path match.
     pub path_match: Option<StringMatch>,
-    /// What headers must be.
+    /// Header matches.
     pub header_matches: Vec<StringMatch>,
-    /// What query parameters must be.
+    /// Query parameter matches.
     pub query_param_matches: Vec<StringMatch>,
-    /// What cookies must be.
+    /// Cookie matches.
     pub cookie_matches: Vec<StringMatch>,
     /// Headers to add or set on requests.
     pub add_request_headers: Vec<AddHeader>,
@@ -50,15 +50,15 @@ pub struct HttpRoute {
     pub add_response_headers: Vec<AddHeader>,
     /// Headers to remove from responses.
     pub remove_response_headers: Vec<String>,
-    /// A response Envoy gives itself.
+    /// A direct response, sent by Envoy itself.
     pub direct_response: Option<Box<CustomResponse>>,
-    /// A redirect Envoy gives itself.
+    /// A redirect, sent by Envoy itself.
     pub redirect: Option<Box<Redirect>>,
-    /// Where copies of requests go.
+    /// Request mirrors.
     pub mirrors: Vec<MirrorPolicy>,
     /// Where requests go; shared by the matches of a rule.
     pub destination: Option<Arc<RouteDestination>>,
-    /// How host and path change on the way.
+    /// Host and path rewrites.
     pub url_rewrite: Option<Box<UrlRewrite>>,
     /// A credential to add to requests.
     pub credential_injection: Option<Box<CredentialInjection>>,
@@ -66,35 +66,35 @@ pub struct HttpRoute {
     pub extension_refs: Vec<UnstructuredRef>,
     /// Policies for an extension server.
     pub extension_server_policies: Vec<UnstructuredRef>,
-    /// What traffic policies say.
+    /// Traffic policy settings.
     pub traffic: Option<Arc<TrafficFeatures>>,
-    /// What security policies say.
+    /// Security policy settings.
     pub security: Option<Arc<SecurityFeatures>>,
-    /// What extension policies say.
+    /// Extension policy settings.
     pub envoy_extensions: Option<Arc<EnvoyExtensionFeatures>>,
-    /// Whether upstreams are spoken to in the client's protocol.
+    /// Whether upstream connections use the client's HTTP version.
     pub use_client_protocol: Option<bool>,
     /// The object it was made from.
     pub metadata: Option<Arc<ResourceMetadata>>,
-    /// How a client stays with its endpoint; from the route itself.
+    /// Session persistence, set on the route itself.
     pub session_persistence: Option<Box<SessionPersistence>>,
-    /// How long the whole response may take; from the route itself.
+    /// Timeout for the whole response, set on the route itself.
     pub timeout: Option<Duration>,
-    /// When to try again; from the route itself, before `traffic.retry`.
+    /// Retry policy set on the route itself; takes precedence over `traffic.retry`.
     pub retry: Option<Box<Retry>>,
-    /// Cross-origin rules; from the route itself, before `security.cors`.
+    /// CORS settings of the route itself; they take precedence over `security.cors`.
     pub cors: Option<Box<Cors>>,
 }
 
 impl HttpRoute {
-    /// When to try again: what the route itself says, or else its traffic policy.
+    /// The route's own retry policy, or else that of its traffic policy.
     #[must_use]
     pub fn effective_retry(&self) -> Option<&Retry> {
         self.retry.as_deref().or_else(|| self.traffic.as_ref()?.retry.as_deref())
     }
 
-    /// Whether each backend needs a cluster of its own: for weights by zone, to answer for unusable backends by their
-    /// share, or because the backends are too different.
+    /// Whether each backend needs its own cluster: for zone-aware or zone-weighted load balancing, to return errors for
+    /// the unusable backends' share of requests, or because the backends are too different.
     #[must_use]
     pub fn needs_cluster_per_setting(&self) -> bool {
         let load_balancer = self.traffic.as_ref().and_then(|traffic| traffic.cluster.load_balancer.as_ref());

@@ -1,4 +1,4 @@
-//! Copies of requests to other upstreams.
+//! Request mirroring.
 
 use crate::ir::destination::RouteDestination;
 use std::sync::Arc;

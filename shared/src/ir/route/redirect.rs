@@ -1,9 +1,9 @@
-//! Redirects that Envoy gives itself.
+//! Redirects sent by Envoy itself.
 
 use serde::Deserialize;
 use serde::Serialize;
 
-/// A redirect; what isn't set stays as it was requested.
+/// A redirect; unset fields keep the request's value.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Redirect {
@@ -19,7 +19,7 @@ pub struct Redirect {
     pub status_code: Option<i32>,
 }
 
-/// How a path changes. One of both is set.
+/// How a path changes. One of the two fields is set.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct HttpPathModifier {

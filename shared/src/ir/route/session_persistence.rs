@@ -1,10 +1,10 @@
-//! How a client stays with its endpoint.
+//! Session persistence (sticky sessions).
 
 use crate::api::duration::Duration;
 use serde::Deserialize;
 use serde::Serialize;
 
-/// How a client stays with its endpoint. One of both is set.
+/// Session persistence. One of the two fields is set.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SessionPersistence {

@@ -17,9 +17,9 @@ pub struct StringMatch {
     pub suffix: Option<String>,
     /// This RE2 expression matches all of it.
     pub safe_regex: Option<RegularExpression>,
-    /// Every value counts on its own (rate limits).
+    /// Whether each distinct value is counted separately (for rate limits).
     #[serde(default)]
     pub distinct: bool,
-    /// Whether a match counts as none and the other way round.
+    /// Whether the match is inverted.
     pub invert: Option<bool>,
 }

@@ -17,14 +17,14 @@ pub struct UrlRewrite {
     pub append_x_forwarded_host: Option<bool>,
 }
 
-/// How a path changes. One way is set.
+/// How a path changes. One kind of rewrite is set.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ExtendedHttpPathModifier {
-    /// The ways redirects know too.
+    /// Full or prefix replacement, as in redirects.
     #[serde(flatten)]
     pub path: HttpPathModifier,
-    /// A substitution.
+    /// A regex substitution.
     pub regex_match_replace: Option<RegexMatchReplace>,
 }
 
@@ -39,16 +39,16 @@ pub struct RegexMatchReplace {
     pub substitution: String,
 }
 
-/// How the host changes. One way is set.
+/// How the host changes. One kind of rewrite is set.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HttpHostModifier {
-    /// To this.
+    /// To this hostname.
     pub name: Option<String>,
     /// To the value of this header.
     pub header: Option<String>,
     /// To the upstream endpoint's hostname.
     pub backend: Option<bool>,
-    /// To what a substitution makes of the path.
+    /// To the result of a regex substitution on the path.
     pub path_regex: Option<RegexMatchReplace>,
 }

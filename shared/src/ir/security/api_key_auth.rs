@@ -15,7 +15,7 @@ pub struct ApiKeyAuth {
     #[serde(default, deserialize_with = "null_as_default")]
     #[serde_with(skip_apply)]
     pub extract_from: Vec<ExtractFrom>,
-    /// The header in which the client is sent upstream.
+    /// The header that forwards the client ID upstream.
     #[serde(rename = "forwardClientIDHeader")]
     pub forward_client_id_header: Option<String>,
     /// Whether keys are removed from requests.
@@ -34,7 +34,7 @@ pub struct ApiKeyCredential {
     pub key: PrivateBytes,
 }
 
-/// Where keys are looked for. One place is set.
+/// Where keys are looked for. One field is set.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ExtractFrom {

@@ -1,4 +1,4 @@
-//! Who may do what.
+//! Authorization rules.
 
 use crate::api::security_policy::authorization::AuthorizationAction;
 use crate::api::security_policy::authorization::AuthorizationHeaderMatch;
@@ -7,13 +7,13 @@ use crate::api::security_policy::authorization::JwtPrincipal;
 use crate::api::security_policy::authorization::Operation;
 use crate::ir::traffic::rate_limit::CidrMatch;
 
-/// Rules about who may do what.
+/// Authorization rules and their default action.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 pub struct Authorization {
     /// The rules; the first that matches wins.
     pub rules: Vec<AuthorizationRule>,
-    /// What happens when none does.
+    /// The action when no rule matches.
     pub default_action: AuthorizationAction,
 }
 
@@ -26,33 +26,33 @@ pub struct AuthorizationRule {
     pub name: String,
     /// Whether it allows or denies.
     pub action: AuthorizationAction,
-    /// What is done.
+    /// The operation the rule matches.
     pub operation: Option<Operation>,
-    /// Who does it.
+    /// The clients the rule matches.
     #[serde(default)]
     pub principal: Principal,
-    /// A CEL expression that must hold too.
+    /// A CEL expression that must also be true.
     pub cel: Option<String>,
 }
 
-/// Who does something; all that is set must hold.
+/// The clients a rule matches; every field that is set must match.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Principal {
     /// From one of these addresses.
     #[serde(rename = "clientCIDRs")]
     pub client_cidrs: Vec<CidrMatch>,
-    /// With a token like this.
+    /// With a matching JWT.
     pub jwt: Option<JwtPrincipal>,
     /// With these headers.
     pub headers: Vec<AuthorizationHeaderMatch>,
-    /// From one of these places.
+    /// From one of these geolocations.
     #[serde(rename = "clientIPGeoLocations")]
     pub client_ip_geo_locations: Vec<ClientIpGeoLocation>,
 }
 
 impl Authorization {
-    /// Whether any rule asks where clients are.
+    /// Whether any rule matches on the client's geolocation.
     #[must_use]
     pub fn uses_client_ip_geo_locations(&self) -> bool {
         self.rules.iter().any(|rule| !rule.principal.client_ip_geo_locations.is_empty())

@@ -1,17 +1,17 @@
-//! Passwords.
+//! HTTP basic authentication.
 
 use crate::ir::form::bytes::PrivateBytes;
 
-/// Passwords to check.
+/// Basic authentication settings.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct BasicAuth {
-    /// Unique name; the filter goes by it.
+    /// Unique name, used in the filter name.
     #[serde(default)]
     pub name: String,
     /// The htpasswd file.
     #[serde(default, skip_serializing_if = "PrivateBytes::is_empty")]
     pub users: PrivateBytes,
-    /// The header in which the user is sent upstream.
+    /// The header that forwards the username upstream.
     pub forward_username_header: Option<String>,
 }

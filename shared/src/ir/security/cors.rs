@@ -16,9 +16,9 @@ pub struct Cors {
     pub allow_headers: Vec<String>,
     /// Response headers scripts may read.
     pub expose_headers: Vec<String>,
-    /// How long browsers keep the answer to a preflight request.
+    /// How long browsers may cache a preflight response.
     pub max_age: Option<Duration>,
-    /// Whether cookies and the like may be sent.
+    /// Whether credentials such as cookies may be sent.
     #[serde(default, skip_serializing_if = "is_default")]
     pub allow_credentials: bool,
 }

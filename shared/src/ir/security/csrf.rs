@@ -1,14 +1,14 @@
-//! Protection against forged cross-site requests.
+//! CSRF protection.
 
 use crate::api::gateway_api::fraction::Fraction;
 use crate::ir::route::string_match::StringMatch;
 
-/// Requests that change something must come from the same origin.
+/// Mutating requests must come from the same origin.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Csrf {
-    /// How many are only counted; none when not set.
+    /// The fraction of requests in shadow mode (counted, not rejected); zero if not set.
     pub shadow_fraction: Option<Fraction>,
-    /// Other origins that may.
+    /// Additional allowed origins.
     pub additional_origins: Vec<StringMatch>,
 }

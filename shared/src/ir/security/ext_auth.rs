@@ -8,47 +8,47 @@ use serde::Deserialize;
 use serde::Serialize;
 use std::sync::Arc;
 
-/// A service that decides about each request. One protocol is set.
+/// An external authorization service. One protocol is set.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ExtAuth {
-    /// Unique name; the filter goes by it.
+    /// Unique name, used in the filter name.
     #[serde(default)]
     pub name: String,
     /// A gRPC service.
     pub grpc: Option<GrpcExtAuthService>,
     /// An HTTP service.
     pub http: Option<HttpExtAuthService>,
-    /// How the service is used.
+    /// Traffic settings for calls to the service.
     pub traffic: Option<Arc<TrafficFeatures>>,
-    /// Headers it sees.
+    /// Request headers sent to it.
     pub headers_to_ext_auth: Vec<String>,
-    /// How much of the body it sees.
+    /// How much of the request body is sent to it.
     pub body_to_ext_auth: Option<BodyToExtAuth>,
-    /// How long it may take.
+    /// Timeout for calls to it.
     pub timeout: Option<Duration>,
     /// Whether requests pass when it fails.
     pub fail_open: Option<bool>,
-    /// Whether routing starts again afterwards.
+    /// Whether the route is recomputed afterwards.
     pub recompute_route: Option<bool>,
-    /// Whether it sees the route's metadata.
+    /// Whether the route's metadata is sent to it.
     pub include_route_metadata: Option<bool>,
-    /// What else it is told.
+    /// Additional key-value pairs sent to it.
     pub context_extensions: Vec<ContextExtention>,
     /// The status when it fails.
     pub status_on_error: Option<i32>,
 }
 
-/// How much of the body is shown.
+/// How much of the request body is sent to the service.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BodyToExtAuth {
-    /// This many bytes.
+    /// The limit, in bytes.
     #[serde(default)]
     pub max_request_bytes: u32,
 }
 
-/// Something the service is told. (The name's spelling is Envoy Gateway's.)
+/// A key-value pair sent to the service. (The name's spelling is Envoy Gateway's.)
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ContextExtention {
@@ -60,7 +60,7 @@ pub struct ContextExtention {
     pub value: PrivateBytes,
 }
 
-/// An HTTP service that decides.
+/// An HTTP authorization service.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HttpExtAuthService {
@@ -70,17 +70,17 @@ pub struct HttpExtAuthService {
     /// The Host header.
     #[serde(default)]
     pub authority: String,
-    /// What is put before the request's path.
+    /// A prefix for the request's path.
     #[serde(default)]
     pub path: String,
-    /// What replaces the request's path.
+    /// A replacement for the request's path.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub path_override: String,
-    /// Headers of its answer to send upstream.
+    /// Headers of its response to forward upstream.
     pub headers_to_backend: Vec<String>,
 }
 
-/// A gRPC service that decides.
+/// A gRPC authorization service.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GrpcExtAuthService {

@@ -8,17 +8,17 @@ use crate::ir::form::absence::is_default;
 use crate::ir::traffic::TrafficFeatures;
 use std::sync::Arc;
 
-/// Tokens to check.
+/// JWT authentication settings.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Jwt {
-    /// Whether requests without one pass.
+    /// Whether requests without a token are allowed.
     #[serde(default, skip_serializing_if = "is_default")]
     pub allow_missing: bool,
-    /// Whether requests with a bad one pass too.
+    /// Whether requests with an invalid token are allowed too.
     #[serde(default, skip_serializing_if = "is_default")]
     pub allow_missing_or_failed: bool,
-    /// Issuers whose tokens are good; any of them.
+    /// The providers; a token from any of them is accepted.
     pub providers: Vec<JwtProvider>,
 }
 
@@ -42,7 +42,7 @@ pub struct JwtProvider {
     pub local_jwks: Option<String>,
     /// Claims to copy into request headers.
     pub claim_to_headers: Vec<ClaimToHeader>,
-    /// Whether routing starts again afterwards.
+    /// Whether the route is recomputed afterwards.
     pub recompute_route: Option<bool>,
     /// Where tokens are looked for.
     pub extract_from: Option<JwtExtractor>,
@@ -54,13 +54,13 @@ pub struct JwtProvider {
 pub struct RemoteJwks {
     /// The server.
     pub destination: Option<Arc<RouteDestination>>,
-    /// How the server is used.
+    /// Traffic settings for calls to the server.
     pub traffic: Option<Arc<TrafficFeatures>>,
     /// The keys' URI.
     #[serde(default)]
     pub uri: String,
-    /// How long they are kept.
+    /// How long the keys are cached.
     pub cache_duration: Option<Duration>,
-    /// How long to wait after a failure.
+    /// How long to wait before fetching again after a failure.
     pub failed_refetch_duration: Option<Duration>,
 }

@@ -1,4 +1,4 @@
-//! What security policies say of a route.
+//! Security policy settings of a route.
 
 pub mod api_key_auth;
 pub mod authorization;
@@ -18,24 +18,24 @@ use ext_auth::ExtAuth;
 use jwt::Jwt;
 use oidc::Oidc;
 
-/// Everything security policies say.
+/// All security policy settings.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SecurityFeatures {
-    /// Cross-origin rules.
+    /// CORS.
     pub cors: Option<Box<Cors>>,
-    /// Protection against forged cross-site requests.
+    /// CSRF protection.
     pub csrf: Option<Box<Csrf>>,
-    /// Tokens to check.
+    /// JWT authentication.
     pub jwt: Option<Box<Jwt>>,
-    /// Login.
+    /// OIDC login.
     pub oidc: Option<Box<Oidc>>,
-    /// API keys to check.
+    /// API key authentication.
     pub api_key_auth: Option<Box<ApiKeyAuth>>,
-    /// Passwords to check.
+    /// Basic authentication.
     pub basic_auth: Option<Box<BasicAuth>>,
-    /// A service to ask.
+    /// External authorization.
     pub ext_auth: Option<Box<ExtAuth>>,
-    /// Who may do what.
+    /// Authorization rules.
     pub authorization: Option<Box<Authorization>>,
 }

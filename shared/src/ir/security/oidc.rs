@@ -14,32 +14,32 @@ use std::sync::Arc;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Oidc {
-    /// Unique name; the filter goes by it.
+    /// Unique name, used in the filter name.
     #[serde(default)]
     pub name: String,
-    /// Who logs people in.
+    /// The OIDC provider.
     #[serde(default)]
     pub provider: OidcProvider,
-    /// The client's id there.
+    /// The OAuth client ID.
     #[serde(rename = "clientID", default)]
     pub client_id: String,
-    /// The client's secret there.
+    /// The OAuth client secret.
     #[serde(default, skip_serializing_if = "PrivateBytes::is_empty")]
     pub client_secret: PrivateBytes,
     /// The key that signs cookies.
     #[serde(default, skip_serializing_if = "PrivateBytes::is_empty")]
     pub hmac_secret: PrivateBytes,
-    /// Scopes asked for.
+    /// The requested scopes.
     pub scopes: Vec<String>,
-    /// Resources asked for.
+    /// The requested resources.
     pub resources: Vec<String>,
-    /// Where the provider sends people back to.
+    /// The URL the provider redirects to after login.
     #[serde(rename = "redirectURL", default, skip_serializing_if = "String::is_empty")]
     pub redirect_url: String,
-    /// Its path.
+    /// The path of the redirect URL.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub redirect_path: String,
-    /// The path that logs people out.
+    /// The path that logs users out.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub logout_path: String,
     /// Whether the access token is sent upstream.
@@ -48,19 +48,19 @@ pub struct Oidc {
     /// The header in which the id token is sent upstream.
     #[serde(rename = "forwardIDTokenHeader")]
     pub forward_id_token_header: Option<String>,
-    /// Lifetime of tokens that don't tell theirs.
+    /// Lifetime of tokens that come without an expiry.
     #[serde(rename = "defaultTokenTTL")]
     pub default_token_ttl: Option<Duration>,
-    /// Whether tokens are renewed.
+    /// Whether tokens are renewed with the refresh token.
     #[serde(default, skip_serializing_if = "is_default")]
     pub refresh_token: bool,
-    /// Lifetime of refresh tokens that don't tell theirs.
+    /// Lifetime of refresh tokens that come without an expiry.
     #[serde(rename = "defaultRefreshTokenTTL")]
     pub default_refresh_token_ttl: Option<Duration>,
     /// Lifetime of the CSRF token.
     #[serde(rename = "csrfTokenTTL")]
     pub csrf_token_ttl: Option<Duration>,
-    /// What keeps this filter's cookies apart from others'.
+    /// A suffix that makes this filter's cookie names unique.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cookie_suffix: String,
     /// Names of cookies.
@@ -72,27 +72,27 @@ pub struct Oidc {
     /// Whether requests that carry a token skip the login.
     #[serde(default, skip_serializing_if = "is_default")]
     pub pass_through_auth_header: bool,
-    /// Whether tokens stand in cookies as they are.
+    /// Whether tokens are stored in cookies unencrypted.
     #[serde(default, skip_serializing_if = "is_default")]
     pub disable_token_encryption: bool,
     /// Requests that get 401 instead of a redirect.
     pub deny_redirect: Option<OidcDenyRedirect>,
 }
 
-/// Who logs people in.
+/// An OIDC provider.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct OidcProvider {
     /// The server.
     pub destination: Option<Arc<RouteDestination>>,
-    /// How the server is used.
+    /// Traffic settings for calls to the server.
     pub traffic: Option<Arc<TrafficFeatures>>,
-    /// Where people log in.
+    /// The URL where users log in.
     #[serde(default)]
     pub authorization_endpoint: String,
-    /// Where tokens are had.
+    /// The URL where tokens are requested.
     #[serde(default)]
     pub token_endpoint: String,
-    /// Where people are logged out.
+    /// The URL where users are logged out.
     pub end_session_endpoint: Option<String>,
 }

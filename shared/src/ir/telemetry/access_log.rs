@@ -27,14 +27,14 @@ pub struct AccessLog {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TextAccessLog {
-    /// CEL expressions that must hold.
+    /// CEL expressions that must be true for an entry to be logged.
     pub cel_matches: Vec<String>,
     /// The line's format.
     pub format: Option<String>,
     /// The file.
     #[serde(default)]
     pub path: String,
-    /// Whose log it is; listener and routes when not set.
+    /// Whether it is a listener or a route log; both if not set.
     pub log_type: Option<ProxyAccessLogType>,
 }
 
@@ -42,14 +42,14 @@ pub struct TextAccessLog {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct JsonAccessLog {
-    /// CEL expressions that must hold.
+    /// CEL expressions that must be true for an entry to be logged.
     pub cel_matches: Vec<String>,
     /// The object's fields.
     pub json: Vec<MapEntry>,
     /// The file.
     #[serde(default)]
     pub path: String,
-    /// Whose log it is; listener and routes when not set.
+    /// Whether it is a listener or a route log; both if not set.
     pub log_type: Option<ProxyAccessLogType>,
 }
 
@@ -57,7 +57,7 @@ pub struct JsonAccessLog {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 pub struct AlsAccessLog {
-    /// CEL expressions that must hold.
+    /// CEL expressions that must be true for an entry to be logged.
     pub cel_matches: Vec<String>,
     /// The log's name.
     #[serde(default)]
@@ -65,7 +65,7 @@ pub struct AlsAccessLog {
     /// The server.
     #[serde(default, skip_serializing_if = "is_default")]
     pub destination: RouteDestination,
-    /// How the server is used.
+    /// Traffic settings for calls to the server.
     pub traffic: Option<Arc<TrafficFeatures>>,
     /// Whether entries are HTTP or TCP.
     pub r#type: AlsEnvoyProxyAccessLogType,
@@ -75,7 +75,7 @@ pub struct AlsAccessLog {
     pub attributes: Vec<MapEntry>,
     /// Headers of HTTP entries.
     pub http: Option<AlsAccessLogHttp>,
-    /// Whose log it is; listener and routes when not set.
+    /// Whether it is a listener or a route log; both if not set.
     pub log_type: Option<ProxyAccessLogType>,
 }
 
@@ -83,11 +83,11 @@ pub struct AlsAccessLog {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AlsAccessLogHttp {
-    /// Of requests.
+    /// Request headers.
     pub request_headers: Vec<String>,
-    /// Of responses.
+    /// Response headers.
     pub response_headers: Vec<String>,
-    /// Of trailers.
+    /// Response trailers.
     pub response_trailers: Vec<String>,
 }
 
@@ -95,7 +95,7 @@ pub struct AlsAccessLogHttp {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct OpenTelemetryAccessLog {
-    /// CEL expressions that must hold.
+    /// CEL expressions that must be true for an entry to be logged.
     pub cel_matches: Vec<String>,
     /// The authority header.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -104,15 +104,15 @@ pub struct OpenTelemetryAccessLog {
     pub text: Option<String>,
     /// The entry's attributes.
     pub attributes: Vec<MapEntry>,
-    /// Attributes of the proxy.
+    /// OpenTelemetry resource attributes of the proxy.
     pub resource_attributes: Vec<MapEntry>,
     /// Headers sent to the collector.
     pub headers: Vec<HttpHeader>,
     /// The server.
     #[serde(default, skip_serializing_if = "is_default")]
     pub destination: RouteDestination,
-    /// How the server is used.
+    /// Traffic settings for calls to the server.
     pub traffic: Option<Arc<TrafficFeatures>>,
-    /// Whose log it is; listener and routes when not set.
+    /// Whether it is a listener or a route log; both if not set.
     pub log_type: Option<ProxyAccessLogType>,
 }

@@ -1,4 +1,4 @@
-//! What the proxies tell of their work: logs, traces, statistics.
+//! Proxy telemetry: access logs, tracing, metrics.
 
 pub mod access_log;
 pub mod metrics;

@@ -23,22 +23,22 @@ pub struct Tracing {
     /// How many requests are traced, in percent.
     #[serde(default, skip_serializing_if = "is_default")]
     pub sampling_rate: f64,
-    /// How many of those that clients ask for, in percent.
+    /// How many client-requested traces are sampled, in percent.
     pub client_sampling_rate: Option<f64>,
-    /// How many at most, in percent.
+    /// The upper limit on traced requests, in percent.
     pub overall_sampling_rate: Option<f64>,
     /// Tags of spans.
     pub custom_tags: Vec<CustomTagMapEntry>,
     /// Tags of spans, as format strings.
     pub tags: Vec<MapEntry>,
-    /// Attributes of the proxy.
+    /// OpenTelemetry resource attributes of the proxy.
     pub resource_attributes: Vec<MapEntry>,
     /// The collector.
     #[serde(default, skip_serializing_if = "is_default")]
     pub destination: RouteDestination,
-    /// How the collector is used.
+    /// Traffic settings for calls to the collector.
     pub traffic: Option<Arc<TrafficFeatures>>,
-    /// What the collector speaks.
+    /// The tracing provider.
     pub provider: TracingProvider,
     /// Headers sent to the collector.
     pub headers: Vec<HttpHeader>,

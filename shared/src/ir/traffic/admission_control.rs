@@ -1,20 +1,20 @@
-//! Requests refused by success rate.
+//! Admission control: rejecting requests based on the success rate.
 
 use crate::api::duration::Duration;
 
-/// Requests refused while upstreams fail.
+/// Rejects requests while upstreams are failing.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AdmissionControl {
-    /// The time looked at.
+    /// The window over which the success rate is measured.
     pub sampling_window: Option<Duration>,
-    /// The rate below which refusing starts, in percent.
+    /// The success rate below which requests are rejected, in percent.
     pub min_success_rate: Option<u32>,
-    /// How steeply refusing grows.
+    /// How steeply the rejection probability grows.
     pub rejection_aggression: Option<u32>,
-    /// Requests a second below which nothing is refused.
+    /// Requests per second below which nothing is rejected.
     pub min_request_rate: Option<u32>,
-    /// The most that is refused, in percent.
+    /// The maximum rejection probability, in percent.
     pub max_rejection_percent: Option<u32>,
     /// What counts as success.
     pub success_criteria: Option<AdmissionControlSuccessCriteria>,
@@ -30,7 +30,7 @@ pub struct AdmissionControlSuccessCriteria {
     pub grpc: Option<GrpcSuccessCriteria>,
 }
 
-/// Successful HTTP answers.
+/// HTTP responses that count as successful.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HttpSuccessCriteria {
@@ -38,7 +38,7 @@ pub struct HttpSuccessCriteria {
     pub status_codes: Vec<i32>,
 }
 
-/// Successful gRPC answers.
+/// gRPC responses that count as successful.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GrpcSuccessCriteria {

@@ -1,6 +1,6 @@
-//! How many bytes are let through.
+//! Bandwidth limits.
 
-/// How many bytes are let through.
+/// Bandwidth limits for each direction.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct BandwidthLimit {
@@ -14,17 +14,17 @@ pub struct BandwidthLimit {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct BandwidthLimitConfig {
-    /// KiB a second.
+    /// KiB per second.
     #[serde(default)]
     pub limit_kibps: u64,
-    /// Trailers that tell of delays.
+    /// Trailers that report the delay.
     pub response_trailers: Option<BandwidthLimitResponseTrailers>,
 }
 
-/// Trailers that tell of delays.
+/// Response trailers that report the delay caused by the limit.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct BandwidthLimitResponseTrailers {
-    /// What their names begin with.
+    /// The prefix of their names.
     pub prefix: Option<String>,
 }

@@ -1,4 +1,4 @@
-//! Limits towards upstreams.
+//! Circuit breakers.
 
 use serde::Deserialize;
 use serde::Serialize;
@@ -19,7 +19,7 @@ pub struct CircuitBreaker {
     pub max_parallel_retries: Option<u32>,
     /// Limits of each endpoint.
     pub per_endpoint: Option<PerEndpointCircuitBreakers>,
-    /// Retries limited by share instead of number.
+    /// Limits retries to a percentage instead of a fixed number.
     pub retry_budget: Option<RetryBudget>,
 }
 

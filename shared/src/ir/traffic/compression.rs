@@ -9,9 +9,9 @@ use crate::ir::form::absence::is_default;
 pub struct Compression {
     /// The algorithm.
     pub r#type: CompressorType,
-    /// Whether it wins among those a client likes equally.
+    /// Whether it is preferred when the client accepts several encodings equally.
     #[serde(default, skip_serializing_if = "is_default")]
     pub choose_first: bool,
-    /// The smallest response worth it, in bytes.
+    /// The minimum response size to compress, in bytes.
     pub min_content_length: Option<u32>,
 }

@@ -13,11 +13,11 @@ use serde::Serialize;
 pub struct BackendConnection {
     /// Read and write buffer, in bytes.
     pub buffer_limit: Option<u32>,
-    /// Connections opened ahead of need.
+    /// Preconnect settings.
     pub preconnect: Option<Preconnect>,
 }
 
-/// Connections opened ahead of need.
+/// Opens connections before they are needed.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Preconnect {
@@ -36,17 +36,17 @@ pub struct ProxyProtocol {
     pub version: Option<ProxyProtocolVersion>,
 }
 
-/// How names of upstreams are resolved.
+/// DNS settings for upstreams.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Dns {
-    /// How often.
+    /// The refresh interval.
     pub dns_refresh_rate: Option<Duration>,
-    /// Whether the record's own lifetime decides.
+    /// Whether the record's TTL is used as the refresh interval.
     pub respect_dns_ttl: Option<bool>,
-    /// Which IP families are asked for.
+    /// Which IP families are looked up.
     pub lookup_family: Option<DnsLookupFamily>,
-    /// A name that tells configurations apart.
+    /// A name that distinguishes this configuration from others.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub name: String,
 }

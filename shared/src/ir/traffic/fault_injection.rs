@@ -1,8 +1,8 @@
-//! Faults made on purpose.
+//! Fault injection.
 
 use crate::api::duration::Duration;
 
-/// Faults made on purpose.
+/// Injected delays and aborts.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FaultInjection {
@@ -16,7 +16,7 @@ pub struct FaultInjection {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FaultInjectionDelay {
-    /// By how long.
+    /// The delay.
     pub fixed_delay: Option<Duration>,
     /// How many, in percent.
     pub percentage: Option<f32>,

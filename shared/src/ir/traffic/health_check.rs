@@ -1,4 +1,4 @@
-//! How upstreams' health is found out.
+//! Upstream health checks.
 
 use crate::api::duration::Duration;
 use crate::ir::form::absence::is_default;
@@ -6,56 +6,56 @@ use crate::ir::form::bytes::Bytes;
 use serde::Deserialize;
 use serde::Serialize;
 
-/// How upstreams' health is found out.
+/// Upstream health checks.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HealthCheck {
-    /// By asking them.
+    /// Active health checks.
     pub active: Option<ActiveHealthCheck>,
-    /// By watching their answers.
+    /// Outlier detection.
     pub passive: Option<OutlierDetection>,
     /// Below this share of healthy endpoints, all are used; in percent.
     pub panic_threshold: Option<u32>,
 }
 
-/// Endpoints put aside because of their answers.
+/// Ejects endpoints based on their responses.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct OutlierDetection {
     /// Time between sweeps.
     pub interval: Option<Duration>,
-    /// Whether local errors are counted apart.
+    /// Whether local errors are counted separately.
     pub split_external_local_origin_errors: Option<bool>,
-    /// Local errors in a row that put one aside.
+    /// Consecutive local errors that eject an endpoint.
     pub consecutive_local_origin_failures: Option<u32>,
-    /// Gateway errors in a row that put one aside.
+    /// Consecutive gateway errors that eject an endpoint.
     pub consecutive_gateway_errors: Option<u32>,
-    /// Server errors in a row that put one aside.
+    /// Consecutive 5xx errors that eject an endpoint.
     #[serde(rename = "consecutive5XxErrors")]
     pub consecutive_5xx_errors: Option<u32>,
-    /// How long, times the number of ejections so far.
+    /// The ejection time; multiplied by the number of ejections so far.
     pub base_ejection_time: Option<Duration>,
-    /// How many at most, in percent.
+    /// The maximum share of ejected endpoints, in percent.
     pub max_ejection_percent: Option<u32>,
-    /// The share of failures that puts one aside, in percent.
+    /// The failure rate that ejects an endpoint, in percent.
     pub failure_percentage_threshold: Option<u32>,
-    /// Whether one may go whatever the maximum says.
+    /// Whether one endpoint may be ejected regardless of the maximum.
     pub always_eject_one_endpoint: Option<bool>,
 }
 
-/// Upstreams are asked how they are. One kind of question is set.
+/// An active health check. One kind of check is set.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ActiveHealthCheck {
-    /// How long an answer may take.
+    /// Timeout of each check.
     #[serde(default)]
     #[serde_with(skip_apply)]
     pub timeout: Option<Duration>,
-    /// Time between questions.
+    /// Time between checks.
     #[serde(default)]
     #[serde_with(skip_apply)]
     pub interval: Option<Duration>,
-    /// Random delay before the first.
+    /// Random delay before the first check.
     pub initial_jitter: Option<Duration>,
     /// Failures in a row until unhealthy.
     #[serde(default)]
@@ -71,7 +71,7 @@ pub struct ActiveHealthCheck {
     pub tcp: Option<TcpHealthChecker>,
     /// By the gRPC health protocol.
     pub grpc: Option<GrpcHealthChecker>,
-    /// Where to ask instead.
+    /// Overrides the port to check.
     pub overrides: Option<HealthCheckOverrides>,
     /// Where events are written.
     pub backend_health_check_log: Option<ProxyHealthCheckLog>,
@@ -100,7 +100,7 @@ pub struct FileEnvoyProxyHealthCheckLog {
     pub path: String,
 }
 
-/// Health asked by HTTP.
+/// An HTTP health check.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HttpHealthChecker {
@@ -116,21 +116,21 @@ pub struct HttpHealthChecker {
     pub expected_statuses: Vec<u16>,
     /// Statuses that count as failure only at the threshold.
     pub retriable_statuses: Vec<u16>,
-    /// What the body must hold.
+    /// What the response body must contain.
     pub expected_response: Option<HealthCheckPayload>,
     /// The body sent.
     pub request_body: Option<HealthCheckPayload>,
 }
 
-/// Health asked by gRPC.
+/// A gRPC health check.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GrpcHealthChecker {
-    /// The service asked about.
+    /// The service to check.
     pub service: Option<String>,
 }
 
-/// Health asked by connecting.
+/// A TCP health check.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TcpHealthChecker {
@@ -140,11 +140,11 @@ pub struct TcpHealthChecker {
     pub receive: Option<HealthCheckPayload>,
 }
 
-/// Where to ask instead of the endpoint's own port.
+/// Overrides the endpoint's own port for health checks.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct HealthCheckOverrides {
-    /// This port.
+    /// The port to check.
     #[serde(default, skip_serializing_if = "is_default")]
     pub port: u32,
 }

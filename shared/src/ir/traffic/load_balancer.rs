@@ -1,4 +1,4 @@
-//! How endpoints are chosen.
+//! Load balancing.
 
 use crate::api::backend::load_balancer::Cookie;
 use crate::api::backend::load_balancer::Header;
@@ -8,11 +8,11 @@ use crate::ir::form::absence::null_as_default;
 use serde::Deserialize;
 use serde::Serialize;
 
-/// How endpoints are chosen. One algorithm is set.
+/// A load balancing policy. One algorithm is set.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct LoadBalancer {
-    /// In turn.
+    /// Round robin.
     pub round_robin: Option<RoundRobin>,
     /// The one with the fewest active requests.
     pub least_request: Option<LeastRequest>,
@@ -24,17 +24,17 @@ pub struct LoadBalancer {
     pub backend_utilization: Option<BackendUtilization>,
     /// Prefer endpoints in the proxy's zone.
     pub prefer_local: Option<PreferLocalZone>,
-    /// Shares of zones.
+    /// Weights of zones.
     pub weighted_zones: Vec<WeightedZoneConfig>,
     /// Let requests name their endpoint.
     pub endpoint_override: Option<EndpointOverride>,
 }
 
-/// Endpoints in turn.
+/// Round robin load balancing.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RoundRobin {
-    /// Ease new endpoints in.
+    /// Slow start for new endpoints.
     pub slow_start: Option<SlowStart>,
 }
 
@@ -42,7 +42,7 @@ pub struct RoundRobin {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct LeastRequest {
-    /// Ease new endpoints in.
+    /// Slow start for new endpoints.
     pub slow_start: Option<SlowStart>,
 }
 
@@ -52,7 +52,7 @@ pub struct LeastRequest {
 pub struct BackendUtilization {
     /// How long an endpoint must report before it is weighted.
     pub blackout_period: Option<Duration>,
-    /// How long a report counts.
+    /// How long a report stays valid.
     pub weight_expiration_period: Option<Duration>,
     /// How often weights are computed.
     pub weight_update_period: Option<Duration>,
@@ -60,15 +60,15 @@ pub struct BackendUtilization {
     pub error_utilization_penalty_percent: Option<u32>,
     /// The reported metrics to use.
     pub metric_names_for_computing_utilization: Vec<String>,
-    /// Ease new endpoints in.
+    /// Slow start for new endpoints.
     pub slow_start: Option<SlowStart>,
     /// Whether load reports stay in responses to clients.
     pub keep_response_headers: Option<bool>,
-    /// Reports fetched apart from responses.
+    /// Out-of-band load reporting.
     pub out_of_band: Option<OutOfBandReporting>,
 }
 
-/// Load reports fetched apart from responses.
+/// Load reports fetched separately from responses.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct OutOfBandReporting {
@@ -110,7 +110,7 @@ pub struct SlowStart {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PreferLocalZone {
-    /// Stay in the zone even if that is uneven.
+    /// Stay in the zone even if that distributes load unevenly.
     pub force: Option<ForceLocalZone>,
     /// Only with at least this many endpoints in all.
     pub min_endpoints_threshold: Option<u64>,

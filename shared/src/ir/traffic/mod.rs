@@ -1,4 +1,4 @@
-//! What traffic policies say of a route or cluster.
+//! Traffic policy settings of a route or cluster.
 
 pub mod admission_control;
 pub mod bandwidth_limit;
@@ -36,21 +36,21 @@ use telemetry::BackendTelemetry;
 use timeout::Timeout;
 use upgrade::HttpUpgradeConfig;
 
-/// The part that shapes a cluster.
+/// The traffic settings that apply to a cluster.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClusterTrafficFeatures {
-    /// How endpoints are chosen.
+    /// The load balancing policy.
     pub load_balancer: Option<LoadBalancer>,
     /// PROXY protocol sent to upstreams.
     pub proxy_protocol: Option<ProxyProtocol>,
-    /// How upstreams' health is found out.
+    /// Upstream health checks.
     pub health_check: Option<HealthCheck>,
-    /// Requests refused by success rate.
+    /// Rejects requests based on the success rate.
     pub admission_control: Option<AdmissionControl>,
-    /// Limits towards upstreams.
+    /// Circuit breaker limits.
     pub circuit_breaker: Option<CircuitBreaker>,
-    /// Timeouts towards upstreams.
+    /// Upstream timeouts.
     pub timeout: Option<Timeout>,
     /// Keepalive of upstream connections.
     pub tcp_keepalive: Option<TcpKeepalive>,
@@ -58,24 +58,24 @@ pub struct ClusterTrafficFeatures {
     pub backend_connection: Option<BackendConnection>,
     /// HTTP/2 options towards upstreams.
     pub http2: Option<Http2Settings>,
-    /// How names of upstreams are resolved.
+    /// DNS settings for upstreams.
     pub dns: Option<Dns>,
 }
 
-/// Everything traffic policies say.
+/// All traffic policy settings.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TrafficFeatures {
-    /// The part that shapes a cluster.
+    /// The settings that apply to the cluster.
     #[serde(flatten)]
     pub cluster: ClusterTrafficFeatures,
-    /// How many requests are let through.
+    /// Rate limits.
     pub rate_limit: Option<Box<RateLimit>>,
-    /// How many bytes are let through.
+    /// Bandwidth limits.
     pub bandwidth_limit: Option<Box<BandwidthLimit>>,
-    /// Faults made on purpose.
+    /// Fault injection.
     pub fault_injection: Option<Box<FaultInjection>>,
-    /// When to try again.
+    /// The retry policy.
     pub retry: Option<Box<Retry>>,
     /// Responses to replace.
     pub response_override: Option<Box<ResponseOverride>>,

@@ -1,4 +1,4 @@
-//! How many requests are let through.
+//! Rate limits.
 
 use crate::api::backend_traffic_policy::rate_limit::RateLimitUnit;
 use crate::api::backend_traffic_policy::rate_limit::XRateLimitHeadersOption;
@@ -11,7 +11,7 @@ use std::net::IpAddr;
 use std::net::Ipv4Addr;
 use std::net::Ipv6Addr;
 
-/// How many requests are let through.
+/// Global and local rate limits.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RateLimit {
@@ -42,7 +42,7 @@ pub struct LocalRateLimit {
     pub default_x_rate_limit_option: Option<XRateLimitHeadersOption>,
 }
 
-/// What requests are counted together, and how many are let through.
+/// Which requests are counted together, and their limit.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RateLimitRule {
@@ -58,7 +58,7 @@ pub struct RateLimitRule {
     pub cidr_match: Option<CidrMatch>,
     /// Requests with these parameters.
     pub query_param_matches: Vec<QueryParamMatch>,
-    /// How many.
+    /// The limit.
     #[serde(default)]
     pub limit: RateLimitValue,
     /// What a request costs.
@@ -67,7 +67,7 @@ pub struct RateLimitRule {
     pub response_cost: Option<RateLimitCost>,
     /// Whether all routes of the policy are counted together.
     pub shared: Option<bool>,
-    /// Whether it only counts.
+    /// Whether it only counts requests, without enforcing the limit.
     pub shadow_mode: Option<bool>,
     /// Whether `x-ratelimit-*` headers are sent.
     pub x_rate_limit_option: Option<XRateLimitHeadersOption>,
@@ -80,9 +80,9 @@ pub struct RateLimitRule {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RateLimitCost {
-    /// This much.
+    /// A fixed cost.
     pub number: Option<u64>,
-    /// What this format string gives.
+    /// A format string that yields the cost.
     pub format: Option<String>,
 }
 
@@ -99,10 +99,10 @@ pub struct CidrMatch {
     /// Whether it is IPv6.
     #[serde(rename = "isIPv6", default)]
     pub is_ipv6: bool,
-    /// Whether every address counts on its own.
+    /// Whether each address is counted separately.
     #[serde(default)]
     pub distinct: bool,
-    /// Whether all others are meant.
+    /// Whether the match is inverted.
     #[serde(default)]
     pub invert: bool,
 }
@@ -116,21 +116,21 @@ pub struct QueryParamMatch {
     pub string_match: StringMatch,
 }
 
-/// How many in which time.
+/// A number of requests per unit of time.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RateLimitValue {
-    /// How many.
+    /// The number of requests.
     #[serde(default)]
     pub requests: u32,
-    /// In which time; none in a default limit that isn't there.
+    /// The unit of time; `None` in a default limit that isn't configured.
     #[serde(deserialize_with = "empty_as_none")]
     pub unit: Option<RateLimitUnit>,
-    /// Take it from the request's metadata, if it is there.
+    /// Takes the limit from the request's metadata, if present.
     pub from_metadata: Option<RateLimitValueMetadata>,
 }
 
-/// Where in a request's metadata a limit is.
+/// The location of a limit in a request's metadata.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RateLimitValueMetadata {
@@ -143,7 +143,7 @@ pub struct RateLimitValueMetadata {
 }
 
 impl RateLimitValue {
-    /// The time in which so many are let through; none where there is no limit, or the unit is none that Envoy knows.
+    /// The length of the unit in seconds; `None` if there is no limit, or Envoy doesn't support the unit.
     #[must_use]
     pub const fn seconds(&self) -> Option<i64> {
         const DAY: i64 = 24 * 60 * 60;
@@ -161,7 +161,7 @@ impl RateLimitValue {
 }
 
 impl RateLimitRule {
-    /// Whether it is for some requests only.
+    /// Whether the rule has any match condition.
     #[must_use]
     pub fn has_matches(&self) -> bool {
         !self.header_matches.is_empty()
@@ -173,7 +173,7 @@ impl RateLimitRule {
 }
 
 impl CidrMatch {
-    /// The range that `text` means, host bits cleared; none when it is no range.
+    /// Parses a CIDR range and clears its host bits; `None` if `text` is invalid.
     #[must_use]
     pub fn of(text: &str) -> Option<Self> {
         let written = Self { cidr: text.to_owned(), ..Self::default() };
@@ -182,7 +182,7 @@ impl CidrMatch {
         Some(Self { cidr: format!("{network}/{mask_len}"), mask_len, is_ipv6: network.is_ipv6(), ..written })
     }
 
-    /// The first address of the range, host bits cleared; none when it is no range.
+    /// The first address of the range, host bits cleared; `None` if the range is invalid.
     #[must_use]
     pub fn network(&self) -> Option<IpAddr> {
         let (address, length) = self.cidr.split_once('/')?;

@@ -12,7 +12,7 @@ use serde::Serialize;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ResponseOverride {
-    /// Unique name; the filter goes by it.
+    /// Unique name, used in the filter name.
     #[serde(default)]
     pub name: String,
     /// Rules; the first that matches wins.
@@ -26,14 +26,14 @@ pub struct ResponseOverrideRule {
     /// Unique name.
     #[serde(default)]
     pub name: String,
-    /// What responses.
+    /// The responses to replace.
     #[serde(default)]
     pub r#match: CustomResponseMatch,
-    /// What to answer instead.
+    /// The response to send instead.
     pub response: Option<CustomResponse>,
     /// Where to redirect instead.
     pub redirect: Option<Redirect>,
-    /// Whose responses: the upstream's, Envoy's own, or both (none).
+    /// Which responses it applies to: the upstream's or Envoy's own; both if not set.
     #[serde(deserialize_with = "empty_as_none")]
     pub source: Option<ResponseOverrideSource>,
 }

@@ -1,23 +1,23 @@
-//! When a request is tried again.
+//! Retries.
 
 use crate::api::backend::retry::TriggerEnum;
 use crate::api::duration::Duration;
 
-/// When a request is tried again.
+/// A retry policy.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Retry {
-    /// How often.
+    /// The maximum number of retries.
     pub num_retries: Option<u32>,
-    /// How often before the next priority.
+    /// Attempts before moving on to the next priority.
     pub num_attempts_per_priority: Option<i32>,
-    /// After what.
+    /// The conditions that trigger a retry.
     pub retry_on: Option<RetryOn>,
-    /// How each attempt is made.
+    /// Timeout and backoff of each attempt.
     pub per_retry: Option<PerRetryPolicy>,
 }
 
-/// What is followed by another attempt.
+/// The conditions that trigger a retry.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RetryOn {
@@ -27,18 +27,18 @@ pub struct RetryOn {
     pub http_status_codes: Vec<u16>,
 }
 
-/// How each attempt is made.
+/// Timeout and backoff of each attempt.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PerRetryPolicy {
-    /// How long it may take.
+    /// The timeout of one attempt.
     pub timeout: Option<Duration>,
-    /// How long to wait before.
+    /// The backoff between attempts.
     #[serde(alias = "backoff")]
     pub back_off: Option<BackOffPolicy>,
 }
 
-/// Exponential waiting.
+/// Exponential backoff.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct BackOffPolicy {

@@ -21,9 +21,9 @@ pub struct BackendTelemetry {
 pub struct BackendTracing {
     /// How many requests are traced.
     pub sampling_fraction: Option<Fraction>,
-    /// How many of those that clients ask for.
+    /// The fraction of client-requested traces that is sampled.
     pub client_sampling_fraction: Option<Fraction>,
-    /// How many at most.
+    /// The upper limit on traced requests.
     pub overall_sampling_fraction: Option<Fraction>,
     /// Tags of spans.
     pub custom_tags: Vec<CustomTagMapEntry>,
@@ -37,6 +37,6 @@ pub struct BackendTracing {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct BackendMetrics {
-    /// The name they go by.
+    /// The name used in the route's statistics.
     pub route_stat_name: Option<String>,
 }

@@ -1,8 +1,8 @@
-//! Timeouts towards upstreams.
+//! Upstream timeouts.
 
 use crate::api::duration::Duration;
 
-/// Timeouts towards upstreams.
+/// Upstream timeouts.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Timeout {
@@ -20,7 +20,7 @@ pub struct TcpTimeout {
     pub connect_timeout: Option<Duration>,
 }
 
-/// The timeouts that shape a cluster.
+/// The timeouts that are set on a cluster.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClusterTimeout {
@@ -30,7 +30,7 @@ pub struct ClusterTimeout {
     pub http: Option<ClusterHttpTimeout>,
 }
 
-/// HTTP timeouts that shape a cluster.
+/// The HTTP timeouts that are set on a cluster.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClusterHttpTimeout {
@@ -42,11 +42,11 @@ pub struct ClusterHttpTimeout {
     pub max_stream_duration: Option<Duration>,
 }
 
-/// All HTTP timeouts towards upstreams.
+/// All upstream HTTP timeouts.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HttpTimeout {
-    /// The ones that shape a cluster.
+    /// The timeouts that are set on the cluster.
     #[serde(flatten)]
     pub cluster: ClusterHttpTimeout,
     /// How long a whole response may take.
@@ -56,7 +56,7 @@ pub struct HttpTimeout {
 }
 
 impl Timeout {
-    /// The timeouts that shape a cluster; the others belong to routes and filters.
+    /// The timeouts that are set on a cluster; the others belong to routes and filters.
     #[must_use]
     pub fn cluster_only(&self) -> ClusterTimeout {
         ClusterTimeout { tcp: self.tcp.clone(), http: self.http.as_ref().map(|http| http.cluster.clone()) }

@@ -8,7 +8,7 @@ use super::typed::typed;
 use super::{Source, documents, not_json};
 use crate::api::envoy_gateway::EnvoyGateway;
 
-/// Keys beside those of the API that say where the control plane runs.
+/// Extra keys, outside the EnvoyGateway API, that describe where the control plane runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ConfigExtras {
     /// `x-dnsDomain`: the cluster's DNS domain.
@@ -20,20 +20,20 @@ pub struct ConfigExtras {
 /// A configuration file that could be read.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DecodedConfig {
-    /// What it says; [`EnvoyGateway::with_defaults`] fills in what it leaves out.
+    /// The configuration as written; [`EnvoyGateway::with_defaults`] fills in the defaults.
     pub config: EnvoyGateway,
-    /// The keys beside those of the API.
+    /// The extra keys outside the API.
     pub extras: ConfigExtras,
     /// Fields that were not understood.
     pub warnings: Vec<Finding>,
 }
 
-/// A configuration that stands among the objects of a file.
+/// A configuration found among the objects of a file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FoundConfig {
     /// The line it begins on, from 1.
     pub line: usize,
-    /// What it says, or what is wrong with it.
+    /// The decoded configuration, or its errors.
     pub read: Result<DecodedConfig, Vec<Finding>>,
 }
 
@@ -59,7 +59,7 @@ pub fn config(source: &str, text: &str) -> Result<DecodedConfig, Vec<Finding>> {
 /// The kind of a configuration.
 pub(super) const KIND: &str = "EnvoyGateway";
 
-/// Reads a configuration. `finding` knows where its fields stand.
+/// Reads a configuration. `finding` builds a finding with the location of a field.
 pub(super) fn read(value: Value, finding: &dyn Fn(&str, String) -> Finding) -> Result<DecodedConfig, Vec<Finding>> {
     let Value::Mapping(mut map) = value else {
         return Err(vec![finding(

@@ -1,4 +1,4 @@
-//! A file cut into its documents, so that a broken one takes no other with it.
+//! Splits a file into YAML documents, so that a broken one doesn't affect the others.
 
 /// One document of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,7 +13,7 @@ pub struct Document<'a> {
     pub text: &'a str,
 }
 
-/// Cuts at the lines YAML ends a document with: `---` or `...` in the first column, which it allows nowhere else.
+/// Splits at YAML document markers: `---` or `...` in the first column, where YAML allows them only as markers.
 #[must_use]
 pub fn documents(text: &str) -> Vec<Document<'_>> {
     let mut found = Vec::new();
@@ -29,7 +29,7 @@ pub fn documents(text: &str) -> Vec<Document<'_>> {
             && rest.chars().next().is_none_or(char::is_whitespace)
         {
             push(start, offset, start_line, has_content);
-            // What stands behind the marker on its line belongs to the document.
+            // The rest of the marker's line belongs to the new document.
             (start, start_line, has_content) = (offset + 3, number + 1, is_content(rest));
         } else {
             has_content |= is_content(line);
@@ -40,7 +40,7 @@ pub fn documents(text: &str) -> Vec<Document<'_>> {
     found
 }
 
-/// Whether a line is more than a comment, a directive or nothing.
+/// Whether a line has content: it isn't blank, a comment or a directive.
 fn is_content(line: &str) -> bool {
     let line = line.trim_start();
     !line.is_empty() && !line.starts_with('#') && !line.starts_with('%')

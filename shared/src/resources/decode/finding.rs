@@ -6,27 +6,28 @@ use crate::api::kinds::ObjectKind;
 use crate::api::kubernetes::metadata::ObjectKey;
 use crate::schema::Instead;
 
-/// Something to tell the author of a file.
+/// A warning or error for the author of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// The file, as the caller named it, or whatever else the object came from.
     pub file: String,
-    /// The line in the file, from 1; 0 for what has no lines, such as a cluster.
+    /// The line in the file, from 1; 0 for a source without lines, such as a cluster.
     pub line: usize,
     /// Which document of the file, from 0.
     pub document: usize,
-    /// The object, if it got far enough to be known: `HTTPRoute shop/checkout`.
+    /// The object, if it could be identified: `HTTPRoute shop/checkout`.
     pub object: Option<String>,
     /// The field, such as `spec.rules[1].matches[0]`; empty for the document as a whole.
     pub path: String,
     /// What is wrong, and what to do.
     pub message: String,
-    /// What was meant, if that is plain.
+    /// A suggested correction, if there is an obvious one.
     pub instead: Option<Box<Instead>>,
 }
 
 impl Finding {
-    /// What is said about an object (`HTTPRoute shop/checkout`) that is defined at `place` too, where the definition is that counts.
+    /// The finding for an object (`HTTPRoute shop/checkout`) that is also defined at `place`, where that definition
+    /// wins.
     #[must_use]
     pub fn overruled(file: String, line: usize, object: String, place: &str) -> Self {
         let message = format!(
@@ -42,7 +43,7 @@ impl Finding {
         if self.line == 0 { self.file.clone() } else { format!("{}:{}", self.file, self.line) }
     }
 
-    /// The field, seen from its object, which may stand in a list.
+    /// The field path relative to its object, without the `items[n]` prefix of a list.
     #[must_use]
     pub fn field(&self) -> &str {
         let inside = self.path.strip_prefix("items[").and_then(|rest| rest.split_once(']'));
@@ -59,19 +60,19 @@ impl Finding {
         *name == *key.name && (*namespace == *key.namespace || key.namespace.is_empty())
     }
 
-    /// The name of the object that is passed over, if that is what it says: nobody knows its kind or version.
+    /// The name of the ignored object, if this finding reports an unknown kind or version.
     #[must_use]
     pub fn passed_over(&self) -> Option<&str> {
         self.object.as_ref().filter(|_| self.path.is_empty())?.rsplit(['/', ' ']).next()
     }
 
-    /// Whether the object that is passed over may be the one called `key`.
+    /// Whether the ignored object may be the one called `key`.
     #[must_use]
     pub fn passes_over(&self, key: &ObjectKey) -> bool {
         self.passed_over() == Some(&*key.name)
     }
 
-    /// Whether it is about an object called `key` whose kind nobody knows: any may be meant.
+    /// Whether it is about an object called `key` with an unknown kind, which could be a typo for any kind.
     #[must_use]
     pub fn mistypes(&self, key: &ObjectKey) -> bool {
         let kind = self.object.as_ref().and_then(|object| object.split(' ').next());

@@ -1,6 +1,6 @@
-//! From the JSON of one object, as an API server gives it, to a typed object.
+//! Decodes the JSON of one object, as returned by an API server, into a typed object.
 //!
-//! The API server has checked it against a schema, so nothing is put right here: what doesn't fit is a fault.
+//! The API server has validated it against a schema, so nothing is corrected here: any mismatch is a fault.
 
 use serde_json::Value;
 
@@ -21,14 +21,15 @@ pub struct Fault {
     pub message: String,
 }
 
-/// Makes the reader of what an API server gives.
+/// Generates the decoder for objects from an API server.
 macro_rules! reader {
     (built { $($kind:ident: $($type:ident)::+ => $table:ident, $names:expr;)+ }
      written { $($written:ident: $($checked:ident)::+, $written_names:expr;)+ }) => {
-        /// Reads one object of `kind`. `apiVersion` and `kind` may be there, and are not looked at but for extension servers.
+        /// Reads one object of `kind`. `apiVersion` and `kind` are optional and ignored, except in objects for
+        /// extension servers.
         ///
         /// # Errors
-        /// When a field is missing or holds what its type can't. Messages never quote values of a Secret.
+        /// When a field is missing or its value doesn't fit its type. Messages never quote values of a Secret.
         pub fn object(kind: ObjectKind, value: &Value) -> Result<AnyObject, Fault> {
             let object = match kind {
                 $(ObjectKind::$kind => read::<crate::api::$($type)::+>(value).map(Into::into),)+
@@ -55,7 +56,7 @@ fn fault(misfit: &Misfit, kind: &str) -> Fault {
     Fault { path, message }
 }
 
-/// Puts words that quote nothing in the place of a message about the values of a Secret.
+/// Replaces a message about a Secret's values with one that doesn't quote them.
 pub(super) fn without_values(kind: &str, path: &str, message: &mut String) {
     if kind == Secret::KIND && (path.starts_with("data") || path.starts_with("stringData")) {
         "must be a string: base64 under data, plain under stringData".clone_into(message);

@@ -1,4 +1,4 @@
-//! Which kinds are read, and what is said about those that are not.
+//! Which kinds are read, and the messages for the other kinds.
 
 use serde_json::Value;
 
@@ -10,11 +10,11 @@ use crate::api::written::WrittenKind;
 use crate::schema::Instead;
 use crate::similar::similar;
 
-/// Makes the reader of what people write. Its messages never quote values of a Secret.
+/// Generates the decoder for hand-written objects. Its messages never quote values of a Secret.
 macro_rules! reader {
     (built { $($kind:ident: $($type:ident)::+ => $table:ident, $names:expr;)+ }
      written { $($written:ident: $($checked:ident)::+, $written_names:expr;)+ }) => {
-        /// Reads an object of `kind` as somebody wrote it.
+        /// Reads a hand-written object of `kind`.
         pub(super) fn read(kind: ObjectKind, value: Value) -> Typed<AnyObject> {
             let mut object = match kind {
                 $(ObjectKind::$kind => typed::<crate::api::$($type)::+>(value).map(Into::into),)+
@@ -34,23 +34,24 @@ macro_rules! reader {
 }
 kinds!(reader);
 
-/// Whether it is a policy: one that a cluster would refuse still says what is to be protected, so it isn't passed over.
+/// Whether it is a policy. A policy that a cluster would reject still names what to protect, so it isn't ignored.
 pub(super) fn is_written(kind: ObjectKind) -> bool {
     WrittenKind::ALL.iter().any(|written| written.row() == kind)
 }
 
-/// Groups of Kubernetes itself, besides those ending in `.k8s.io`.
+/// The built-in Kubernetes API groups, besides those ending in `.k8s.io`.
 const KUBERNETES_GROUPS: &[&str] = &["", "apps", "autoscaling", "batch", "policy"];
 
 /// What can be done with an object of some kind.
 pub(super) enum Reading {
     /// It can be read.
     Known(ObjectKind),
-    /// It is the configuration of the control plane, which may lie beside the objects; it isn't one of them.
+    /// It is the control plane's configuration, which may appear among the objects but isn't one.
     Configuration,
-    /// It is passed over, and this is why.
+    /// It is ignored, for this reason.
     PassedOver(String),
-    /// No cluster has such a kind, or not in this version, and this is what to do, with what was meant if that is plain.
+    /// No cluster has this kind, or this version of it. Holds the message and a suggested correction, if there is an
+    /// obvious one.
     Unheard(String, Option<Instead>),
 }
 
@@ -61,7 +62,7 @@ pub(super) fn reading(api_version: &str, kind: &str) -> Reading {
     let known = ObjectKind::named(kind);
     if let Some(known) = known.filter(|known| known.names().group == group) {
         let KindNames { versions, .. } = known.names();
-        // What protects is read in any version.
+        // Policies are read in any version, since they may protect something.
         if is_written(known) || versions.contains(&version) {
             return Reading::Known(known);
         }

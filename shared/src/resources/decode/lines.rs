@@ -1,4 +1,4 @@
-//! The line a field stands on. Looked for only when there is something to say about it.
+//! Finds the line of a field. Only used when there is a finding to report.
 
 use std::collections::HashMap;
 
@@ -10,7 +10,7 @@ pub(super) struct Lines {
     first: usize,
 }
 
-/// A collection the walk is inside of.
+/// A mapping or sequence that the walk is currently in.
 enum Frame {
     Mapping { path: String, key: Option<String> },
     Sequence { path: String, next: usize },
@@ -64,7 +64,7 @@ impl Lines {
         Self { by_path, first }
     }
 
-    /// The line of a field, or of the nearest field around it that is written out.
+    /// The line of a field, or of its nearest ancestor that appears in the text.
     pub(super) fn line(&self, path: &str) -> usize {
         let mut path = path;
         loop {
@@ -80,7 +80,7 @@ impl Lines {
     }
 }
 
-/// A field inside another.
+/// Appends a field to a path.
 pub(super) fn join(path: &str, field: &str) -> String {
     if path.is_empty() { field.to_owned() } else { format!("{path}.{field}") }
 }

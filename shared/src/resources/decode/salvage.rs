@@ -1,5 +1,5 @@
-//! What can still be told of a policy whose text can't be parsed: which it is, and the names of what it is attached to. That is
-//! enough to keep closed what it may protect.
+//! Recovers the identity and target names of a policy whose text can't be parsed. That is enough for its targets to
+//! fail closed.
 
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -8,7 +8,7 @@ use super::finding::Finding;
 use crate::api::refusal::Refusal;
 use crate::api::written::{Document, Written, WrittenKind};
 
-/// The policy that `text`, which isn't YAML because of `fault`, was to be.
+/// Recovers the policy from `text`, which failed to parse as YAML with `fault`.
 pub(super) fn policy(text: &str, fault: &Finding) -> Option<Written> {
     let kind = values(text, "kind").find_map(WrittenKind::named)?;
     let (head, targets) = text.split_at(text.find("targetRef")?);
@@ -22,7 +22,7 @@ pub(super) fn policy(text: &str, fault: &Finding) -> Option<Written> {
     Some(Document::deserialize(object).ok()?.of(kind).refused(vec![refusal]))
 }
 
-/// What stands behind each `key:` in the text.
+/// The value after each `key:` in the text.
 fn values<'t>(text: &'t str, key: &'static str) -> impl Iterator<Item = &'t str> {
     let behind = text.match_indices(key).filter_map(move |(at, _)| {
         let before = text.get(..at)?.chars().next_back();

@@ -1,4 +1,4 @@
-//! From a tree to a typed object, noting every field the type does not have.
+//! Converts a JSON value to a typed object, recording every unknown field.
 
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -6,15 +6,15 @@ use serde_json::{Map, Value};
 use crate::api::written::{Document, Written, WrittenKind};
 use crate::reading::{self, Misfit, Step, path, read_noting};
 
-/// A typed value, or the field that stopped it; and the fields that were not understood.
+/// A typed value or the field that failed to decode, along with the unknown fields.
 pub(super) struct Typed<T> {
     pub(super) result: Result<T, Mistake>,
     pub(super) unknown: Vec<String>,
-    /// Numbers and truth values that stood where text belongs, and were read as text.
+    /// Numbers and booleans that were read as the strings their fields expect.
     pub(super) unquoted: Vec<String>,
-    /// Fields written with a capital that were read as what they mean.
+    /// Capitalized field names that were read as their lowercase form.
     pub(super) capitalized: Vec<String>,
-    /// A value that doesn't fit its field, in an object that counts nevertheless.
+    /// A value that doesn't fit its field, in an object that is kept anyway.
     pub(super) doubt: Option<Mistake>,
 }
 
@@ -24,7 +24,7 @@ pub(super) struct Mistake {
     pub(super) path: String,
     /// What is wrong with it.
     pub(super) message: String,
-    /// The way to the field; its names may hold dots.
+    /// The path to the field as steps, since field names may contain dots.
     steps: Vec<Step>,
 }
 
@@ -41,19 +41,18 @@ impl<T> Typed<T> {
     }
 }
 
-/// So many unquoted values are read as text before the object is given up.
+/// The maximum number of unquoted values that are read as strings before decoding fails.
 const MOST_UNQUOTED: usize = 64;
 
 /// Reads a `T` from an object without `apiVersion` and `kind`.
 ///
-/// Two slips are read as what they mean, as Envoy Gateway does for files, and noted: a number or truth value where text
-/// belongs, and a field name that begins with a capital.
+/// Two common mistakes are corrected and recorded, as Envoy Gateway tolerates them in files: a number or boolean where
+/// a string is expected, and a field name that begins with a capital letter.
 pub(super) fn typed<T: DeserializeOwned>(mut value: Value) -> Typed<T> {
     put_right(&mut value)
 }
 
-/// Reads an object of a kind that isn't built yet. It is kept as it was written; `T`, the type it will have, says what
-/// isn't as it should be.
+/// Reads an object of a kind that is kept as written. Its type `T` is only used to validate it.
 pub(super) fn written<T: DeserializeOwned>(kind: WrittenKind, mut value: Value) -> Typed<Written> {
     let Typed { result, unknown, unquoted, capitalized, doubt: _ } = put_right::<T>(&mut value);
     let document = reading::read::<Document>(&value);
@@ -61,7 +60,7 @@ pub(super) fn written<T: DeserializeOwned>(kind: WrittenKind, mut value: Value) 
     Typed { doubt: result.err().filter(|_| written.is_ok()), result: written, unknown, unquoted, capitalized }
 }
 
-/// Reads a `T` from `value`, in which slips are put right.
+/// Reads a `T` from `value`, correcting common mistakes in place.
 fn put_right<T: DeserializeOwned>(value: &mut Value) -> Typed<T> {
     normalize(value);
     let mut unquoted = Vec::new();
@@ -76,7 +75,7 @@ fn put_right<T: DeserializeOwned>(value: &mut Value) -> Typed<T> {
             unquoted.push(mistake.path.clone());
             continue;
         }
-        // What stands behind a field that can't be read comes to light when that one is put right.
+        // Fields nested under an unknown field only show up once that field is corrected.
         let lowered = lower_known::<T>(value, &unknown);
         if !lowered.is_empty() {
             capitalized.extend(lowered);
@@ -87,22 +86,21 @@ fn put_right<T: DeserializeOwned>(value: &mut Value) -> Typed<T> {
     }
 }
 
-/// What came of reading a tree as a type.
+/// The result of one attempt to decode a value.
 struct Attempt<T> {
     result: Result<T, Mistake>,
-    /// The ways to the fields the type does not have.
+    /// The paths of the unknown fields.
     unknown: Vec<Vec<Step>>,
 }
 
-/// The typed value, and the fields it does not have.
+/// The typed value, and the unknown fields.
 fn attempt<T: DeserializeOwned>(value: &Value) -> Attempt<T> {
     let (result, mut unknown) = read_noting(value);
     unknown.retain(|steps| !matches!(path(steps).as_str(), "metadata.managedFields" | "metadata.selfLink"));
     Attempt { result: result.map_err(Mistake::of), unknown }
 }
 
-/// Gives the unknown fields that begin with a capital their small letter, where the type knows them by that name.
-/// Returns the paths of those, as written.
+/// Lowercases the first letter of unknown fields where that makes them known fields. Returns their paths as written.
 fn lower_known<T: DeserializeOwned>(value: &mut Value, unknown: &[Vec<Step>]) -> Vec<String> {
     let mut lowered = Vec::new();
     for steps in unknown {
@@ -117,8 +115,8 @@ fn lower_known<T: DeserializeOwned>(value: &mut Value, unknown: &[Vec<Step>]) ->
     lowered
 }
 
-/// Gives the field at the end of `steps` a small first letter and returns the way to it; nothing where it has one or
-/// stands beside a field of that name.
+/// Lowercases the first letter of the field at `steps` and returns its new path; `None` if it isn't capitalized or a
+/// sibling already has that name.
 fn lower_last(value: &mut Value, steps: &[Step]) -> Option<Vec<Step>> {
     let (last, parents) = steps.split_last()?;
     let Step::Field(name) = last else { return None };
@@ -134,7 +132,7 @@ fn lower_last(value: &mut Value, steps: &[Step]) -> Option<Vec<Step>> {
     Some(parents.iter().cloned().chain([Step::Field(lowered)]).collect())
 }
 
-/// The part of a tree that `steps` lead to.
+/// The value at the path `steps`.
 fn place_of<'v>(value: &'v mut Value, steps: &[Step]) -> Option<&'v mut Value> {
     steps.iter().try_fold(value, |place, step| match step {
         Step::Field(name) => place.get_mut(name),
@@ -142,7 +140,7 @@ fn place_of<'v>(value: &'v mut Value, steps: &[Step]) -> Option<&'v mut Value> {
     })
 }
 
-/// Turns the number or truth value at the end of `steps` into text; says whether there was one.
+/// Converts the number or boolean at `steps` to a string, and returns whether there was one.
 fn quote(value: &mut Value, steps: &[Step]) -> bool {
     let Some(place) = place_of(value, steps) else { return false };
     let text = match place {
@@ -154,8 +152,8 @@ fn quote(value: &mut Value, steps: &[Step]) -> bool {
     true
 }
 
-/// Takes out what the API server takes out or turns around before it looks at types: fields set to null, and amounts
-/// written as bare numbers.
+/// Normalizes as the API server does before it checks types: removes null fields, and converts quantities written as
+/// bare numbers to strings.
 fn normalize(value: &mut Value) {
     match value {
         Value::Object(map) => {
@@ -194,7 +192,7 @@ fn amount_as_text(value: &mut Value) {
     }
 }
 
-/// serde's words, led by what they mean.
+/// Rewords a serde error message for authors of manifests.
 pub(super) fn message_of(text: &str) -> String {
     match text.strip_prefix("invalid type: ").or_else(|| text.strip_prefix("invalid value: ")) {
         Some(rest) => match rest.split_once(", expected ") {
@@ -208,7 +206,7 @@ pub(super) fn message_of(text: &str) -> String {
     }
 }
 
-/// serde names Rust types; authors of manifests know YAML.
+/// Maps serde's Rust type names to YAML terms.
 fn words(serde: &str) -> &str {
     match serde {
         "i8" | "i16" | "i32" | "i64" | "u8" | "u16" | "u32" | "u64" | "usize" | "isize" => {

@@ -1,4 +1,4 @@
-//! The access log of a connection manager: where it is written, and what a line of it says.
+//! Finds a connection manager's access log and parses its lines.
 
 use envoy_types::pb::envoy::config::accesslog::v3::access_log::ConfigType;
 use envoy_types::pb::envoy::config::core::v3::data_source::Specifier;
@@ -11,22 +11,22 @@ use prost::Message as _;
 use regex::Regex;
 use serde_json::Value;
 
-/// The commands that tell one request from all others.
+/// The command operators that can identify one request.
 const MARKS: [&str; 3] = ["REQ(USER-AGENT)", "REQ(X-REQUEST-ID)", "DOWNSTREAM_REMOTE_ADDRESS"];
 
-/// An access log that can tell of one request.
+/// An access log in which a single request can be identified.
 #[derive(Clone, Debug)]
 pub struct AccessLog {
-    /// The file, `/dev/stdout` unless it was told otherwise.
+    /// The file, `/dev/stdout` by default.
     pub path: String,
     format: Format,
 }
 
 #[derive(Clone, Debug)]
 enum Format {
-    /// A JSON object a line: member and command.
+    /// One JSON object per line; each member with its command.
     Json(Vec<(String, String)>),
-    /// An expression with a group for each of these commands.
+    /// A regular expression with a capture group for each of these commands.
     Text(Regex, Vec<String>),
 }
 
@@ -35,7 +35,7 @@ enum Format {
 pub struct Entry(Vec<(String, String)>);
 
 impl Entry {
-    /// What was written for `command`; `None` where nothing was, or the format doesn't have it.
+    /// The value of `command`; `None` if it is empty or not in the format.
     pub(super) fn get(&self, command: &str) -> Option<&str> {
         let value = self.0.iter().find(|(name, _)| name == command).map(|(_, value)| value.as_str());
         value.filter(|value| !matches!(*value, "" | "-"))
@@ -43,10 +43,10 @@ impl Entry {
 }
 
 impl AccessLog {
-    /// The first log of `manager` that says enough.
+    /// The first file access log of `manager` that can identify a request.
     ///
     /// # Errors
-    /// Why there is none, in words.
+    /// A message on why there is none.
     pub(super) fn of(manager: &HttpConnectionManager) -> Result<Self, String> {
         let mut why = "the Gateway has no access log".to_owned();
         for log in &manager.access_log {
@@ -73,7 +73,7 @@ impl AccessLog {
         members.iter().map(|(_, command)| command.as_str()).chain(groups.iter().map(String::as_str))
     }
 
-    /// The line among `lines` whose request has one of these marks: a user agent, a request id, the client's address.
+    /// Finds the line whose user agent, request ID or client address is one of `marks`.
     #[must_use]
     pub fn find(&self, lines: &str, marks: &[String]) -> Option<Entry> {
         let candidates = lines.lines().filter(|line| marks.iter().any(|mark| line.contains(mark.as_str())));
@@ -131,7 +131,7 @@ fn read(log: FileAccessLog) -> Option<AccessLog> {
     Some(AccessLog { path, format })
 }
 
-/// The commands of a format, in capitals and without their lengths, and the text around them.
+/// The commands of a format, in upper case and without length limits, and the literal text around them.
 fn parts(format: &str) -> Option<(Vec<String>, Vec<String>)> {
     let command = Regex::new(r"%([A-Z0-9_]+(?:\([^)]*\))?)(?::[0-9]+)?%").ok()?;
     let (mut commands, mut literals, mut end) = (Vec::new(), Vec::new(), 0);

@@ -1,15 +1,15 @@
-//! Envoy's response flags: what each means, and which object stands behind it. `docs/trace.md` has the same table.
+//! Envoy's response flags: what each means, and which object is responsible. `docs/trace.md` has the same table.
 
-/// Who is to be looked at.
+/// Where to look for the cause of a flag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Behind {
     /// The backend that the request went to.
     Backend,
-    /// The Route that took it, with the policies on it.
+    /// The Route that matched, and its policies.
     Route,
-    /// The Gateway, with the policies on it.
+    /// The Gateway and its policies.
     Gateway,
-    /// Who sent it.
+    /// The client.
     Client,
 }
 

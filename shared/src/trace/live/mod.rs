@@ -1,4 +1,4 @@
-//! A request that is really sent: where to, what a proxy said of it, and where that differs from what was foretold.
+//! Live traces: where to send a real request, what the proxy reported, and how that differs from the prediction.
 
 use std::sync::Arc;
 
@@ -19,35 +19,35 @@ use connection::Closed;
 pub mod access_log;
 pub(super) mod flags;
 
-/// Headers that say how long a body is; none is sent.
+/// Headers that relate to a body; a live request has none.
 const OF_A_BODY: [&str; 4] = ["content-length", "transfer-encoding", "trailer", "expect"];
 
-/// Where a request has to be sent, and where the proxy notes it.
+/// Where to send a request, and where the proxy logs it.
 #[derive(Clone, Debug)]
 pub struct Target {
     /// The fleet.
     pub ir_key: Arc<str>,
     /// The port in the proxy's container.
     pub port: u16,
-    /// The access log; or why none tells of one request.
+    /// The access log, or why none can identify a request.
     pub log: Result<AccessLog, String>,
 }
 
-/// What came of one request at one proxy.
+/// The result of one request at one proxy.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Said {
     /// The proxy.
     pub proxy: String,
-    /// Its answer; or why there is none.
+    /// Its response, or why there is none.
     pub answer: Result<Response, String>,
-    /// What it logged; or why that isn't known.
+    /// Its access log entry, or why that is unavailable.
     pub log: Result<Entry, String>,
 }
 
-/// Where `request` is to be sent; `gateway` as for [`trace`](super::trace).
+/// Where to send `request`; `gateway` as for [`trace`](super::trace).
 ///
 /// # Errors
-/// Why it can't be, in words.
+/// A message on why it can't be sent.
 pub fn target(facts: &Facts<'_>, request: &Request, gateway: Option<&ObjectKey>) -> Result<Target, String> {
     sendable(request)?;
     let entry = match entry::entry(facts, request, gateway) {
@@ -68,8 +68,8 @@ pub fn target(facts: &Facts<'_>, request: &Request, gateway: Option<&ObjectKey>)
     Ok(Target { ir_key: entry.ir_key, port, log })
 }
 
-/// Whether a request is one that can be sent as it is, and that a proxy reads as we do: who may have it sent is decided by
-/// where we say it goes.
+/// Checks that a request can be sent unchanged and that a proxy will parse it as we do, since authorization to send it
+/// is based on its predicted destination.
 fn sendable(request: &Request) -> Result<(), String> {
     if request.method == "CONNECT" {
         return Err("CONNECT opens a tunnel, and there is nothing to send through it".to_owned());
@@ -95,7 +95,7 @@ fn sendable(request: &Request) -> Result<(), String> {
     Ok(())
 }
 
-/// What came of a request, in the words of our objects and next to what `foretold` says.
+/// The result of a request in terms of our objects, compared with the prediction `foretold`.
 #[must_use]
 pub fn observed(facts: &Facts<'_>, foretold: &Trace, said: Said) -> Observed {
     let Said { proxy, answer, log } = said;
@@ -139,7 +139,7 @@ fn logged(facts: &Facts<'_>, foretold: &Trace, entry: &Entry, unfinished: bool) 
         Flag { flag: flag.to_owned(), meaning: meaning.to_owned(), object }
     };
     let flags = entry.get("RESPONSE_FLAGS").unwrap_or_default().split(',').filter(|flag| !flag.is_empty());
-    // It was us who went away.
+    // These flags only mean that we disconnected.
     let flags = flags.filter(|flag| !(unfinished && matches!(*flag, "DC" | "DR"))).map(flag).collect();
     Logged {
         object,
@@ -153,7 +153,7 @@ fn logged(facts: &Facts<'_>, foretold: &Trace, entry: &Entry, unfinished: bool) 
     }
 }
 
-/// Where what came isn't what was foretold, a sentence each.
+/// The differences between result and prediction, one sentence each.
 fn differences(foretold: &Trace, response: Option<&Response>, log: Option<&Logged>) -> Vec<String> {
     let mut found = Vec::new();
     let winner = foretold.winner();
@@ -174,7 +174,7 @@ fn differences(foretold: &Trace, response: Option<&Response>, log: Option<&Logge
         }
         return found;
     };
-    // Each backend gives its own answers; Envoy's are those without one.
+    // Any details but `via_upstream` mean that Envoy responded, not a backend.
     let by_envoy = log.and_then(|log| log.details.as_deref()).filter(|details| *details != "via_upstream");
     match foretold.answer.status {
         Some(status) if status != response.status => {

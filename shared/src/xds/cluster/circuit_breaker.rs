@@ -1,12 +1,13 @@
-//! Limits towards upstreams.
+//! Circuit breakers.
 
 use crate::ir::traffic::circuit_breaker::{CircuitBreaker, RetryBudget};
 use crate::xds::message::pb::cluster::{CircuitBreakers, circuit_breakers::Thresholds, circuit_breakers::thresholds};
 use crate::xds::message::values::{percent, uint32};
 
-/// Retries allowed at once unless told otherwise: as many as requests, since restarting pods cause bursts of them.
+/// The default limit on parallel retries. It equals the limit on requests, since restarting pods cause bursts of
+/// retries.
 const DEFAULT_RETRIES: u32 = 1024;
-/// What Envoy takes when the budget doesn't say.
+/// Envoy's default for a retry budget's `min_retry_concurrency`.
 const DEFAULT_BUDGET_CONCURRENCY: u32 = 3;
 
 /// The limits of a cluster.
@@ -14,7 +15,7 @@ pub(super) fn circuit_breakers(source: Option<&CircuitBreaker>) -> CircuitBreake
     let mut limits = Thresholds { max_retries: Some(uint32(DEFAULT_RETRIES)), ..Thresholds::default() };
     let mut per_host = Vec::new();
     if let Some(source) = source {
-        // Requests per connection are an option of the protocol.
+        // `max_requests_per_connection` is set in the protocol options.
         let CircuitBreaker {
             max_connections,
             max_pending_requests,

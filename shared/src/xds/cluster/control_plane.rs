@@ -1,4 +1,4 @@
-//! Clusters of the control plane's services that proxies call: the rate limit service, and where Wasm modules are.
+//! Clusters of the control plane services that proxies call: the rate limit service and the Wasm module server.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -18,8 +18,9 @@ use crate::xds::tls::upstream::control_plane_socket;
 
 const RATE_LIMIT_PORT: u16 = 8081;
 
-/// Adds the clusters of the services that filters of `routes` call. Proxies show them the fleet's own certificate; where
-/// it has none, there is no such service either. On a host they run beside the proxies, and are asked in plain text.
+/// Adds the clusters of the services that the filters of `routes` call. Proxies present the fleet's client certificate;
+/// without one, the clusters are left out. In host mode the services run next to the proxies and are called in
+/// plaintext.
 pub(in crate::xds) fn add_services(
     routes: &[&HttpRoute],
     ir: &Xds,

@@ -1,10 +1,10 @@
-//! Questions about a route's destination that decide which clusters it gets.
+//! Properties of a route's destination that decide which clusters it gets.
 
 use std::sync::Arc;
 
 use crate::ir::destination::{DestinationAddressType, DestinationSetting, RouteDestination};
 
-/// How Envoy learns a cluster's endpoints.
+/// How Envoy discovers a cluster's endpoints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::xds) enum EndpointType {
     /// Names resolved by DNS.
@@ -15,7 +15,8 @@ pub(in crate::xds) enum EndpointType {
     DynamicResolver,
 }
 
-/// How the endpoints of `settings` are learnt. Where names stand beside addresses, as with several collectors, DNS has both.
+/// How the endpoints of `settings` are discovered. A mix of names and addresses, as with several collectors, uses DNS
+/// for both.
 pub(in crate::xds) fn endpoint_type(settings: &[DestinationSetting]) -> EndpointType {
     match settings.first() {
         Some(first) if first.is_dynamic_resolver => EndpointType::DynamicResolver,

@@ -1,4 +1,4 @@
-//! Clusters whose endpoints come from DNS: names of their own, or the host of each request.
+//! Clusters whose endpoints come from DNS: configured hostnames, or the host of each request.
 
 use crate::api::backend::dns::DnsLookupFamily as ApiLookupFamily;
 use crate::api::duration::Duration;
@@ -19,7 +19,7 @@ use crate::xds::message::values::{duration, uint32};
 
 const DEFAULT_REFRESH: Duration = Duration::from_secs(30);
 
-/// Which addresses are looked up: what DNS settings say, but never outside the backend's IP family.
+/// The DNS lookup family from the DNS settings, restricted to the backend's IP family.
 pub(super) fn lookup_family(ip_family: Option<IpFamily>, dns: Option<&Dns>) -> DnsLookupFamily {
     let custom = dns.and_then(|dns| dns.lookup_family);
     match ip_family {
@@ -51,7 +51,7 @@ pub(in crate::xds) fn ip_family(settings: &[DestinationSetting]) -> Option<IpFam
     }
 }
 
-/// Discovery of a cluster of names. Envoy then reads the family from here and not from the cluster.
+/// The discovery type of a DNS cluster. Envoy reads the lookup family from here, not from the cluster.
 pub(super) fn dns_cluster(family: DnsLookupFamily, dns: Option<&Dns>) -> ClusterDiscoveryType {
     let common = match family {
         DnsLookupFamily::V4Only => CommonDnsLookupFamily::V4Only,
@@ -92,12 +92,13 @@ fn custom(name: &str, config: crate::xds::message::pb::wkt::Any) -> ClusterDisco
     ClusterDiscoveryType::ClusterType(CustomClusterType { name: name.to_owned(), typed_config: Some(config) })
 }
 
-/// Addresses at which a host reaches itself, also as IPv6 writes those of IPv4.
+/// Loopback address ranges, including the IPv4-mapped IPv6 ones.
 const LOOPBACK: [(&str, u32); 5] =
     [("127.0.0.0", 8), ("0.0.0.0", 8), ("::", 127), ("::ffff:127.0.0.0", 104), ("::ffff:0.0.0.0", 104)];
 
-/// The cache of resolved hosts. Its name holds all that sets caches apart, so that equal ones are shared. One that is `strict` resolves
-/// nothing to the proxy itself, where its admin interface is: no list of names has all that lead there.
+/// The DNS cache config. Its name includes every setting that distinguishes caches, so that equal ones are shared. A
+/// `strict` cache filters out loopback addresses, where the admin interface listens: no list of hostnames covers all
+/// that resolve to them.
 pub(in crate::xds) fn cache(ip_family: Option<IpFamily>, dns: Option<&Dns>, strict: bool) -> DnsCacheConfig {
     let family = lookup_family(ip_family, dns);
     let refresh =

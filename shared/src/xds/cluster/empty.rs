@@ -1,12 +1,12 @@
-//! Clusters without endpoints: the one that listeners without routes point at, since Envoy wants a target in every chain, and
-//! those in the place of clusters that can't be made.
+//! Clusters without endpoints: the target of listeners without routes (Envoy requires one in every filter chain), and
+//! placeholders for clusters that can't be built.
 
 use crate::xds::message::pb::cluster::{Cluster, cluster};
 
-/// The name of the one for listeners without routes.
+/// The name of the cluster for listeners without routes.
 pub(crate) const NAME: &str = "EmptyCluster";
 
-/// The cluster `name`.
+/// An empty cluster called `name`.
 pub(in crate::xds) fn cluster(name: &str) -> Cluster {
     Cluster {
         name: name.to_owned(),

@@ -75,7 +75,7 @@ fn by_backend(
     })
 }
 
-/// One locality for each zone, by name, so that Envoy can tell near from far; with weights where zones have them.
+/// One locality per zone, sorted by name, for zone-aware routing. Weights are set if `weights` is given.
 fn by_zone(
     setting: &DestinationSetting,
     weights: Option<&[WeightedZoneConfig]>,
@@ -85,7 +85,7 @@ fn by_zone(
     for source in &setting.endpoints {
         zones.entry(source.zone.as_deref().unwrap_or_default()).or_default().push(endpoint(source)?);
     }
-    // A zone without a weight is one of weight 0 for Envoy: it gets nothing.
+    // Envoy treats a zone without a weight as weight 0: it gets no traffic.
     let weight_of = |zone: &str| {
         let configured = weights?.iter().rev().find(|weighted| weighted.zone == zone).map_or(1, |found| found.weight);
         (configured > 0).then(|| uint32(configured))
@@ -133,7 +133,7 @@ fn lb_endpoint(
     })
 }
 
-/// How this endpoint is checked differently: by its own hostname, unless the check names one, and on another port.
+/// The endpoint's health check overrides: its own hostname, unless the check sets a host, and a different port.
 fn health_check_config(check: &HealthCheck, source: &DestinationEndpoint) -> Option<HealthCheckConfig> {
     let active = check.active.as_ref()?;
     let names_host = active.http.as_ref().is_some_and(|http| !http.host.is_empty() && http.host != "*");

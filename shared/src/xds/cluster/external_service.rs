@@ -1,5 +1,5 @@
-//! Services that filters call on their own: keys of token issuers, login providers, services that decide about requests.
-//! Each is a destination of the IR or stands behind a URL.
+//! Services that filters call directly: JWKS servers, OIDC providers, external authorization. Each is an IR destination
+//! or is given by a URL.
 
 use http::Uri;
 
@@ -18,21 +18,21 @@ use crate::xds::route::retry::service_retry;
 use crate::xds::table::resources::Resources;
 use crate::xds::tls::upstream::public_socket;
 
-/// How long an answer may take where nothing is said.
+/// The default request timeout.
 pub(in crate::xds) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A service that a filter calls.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::xds) struct ExternalService<'a> {
-    /// Its endpoints; without any, the URL names it.
+    /// Its endpoints; without any, the host of the URL is used.
     pub(in crate::xds) destination: Option<&'a RouteDestination>,
-    /// What is asked for there; empty where the filter composes it.
+    /// The URL to request; empty if the filter builds it.
     pub(in crate::xds) url: &'a str,
     pub(in crate::xds) traffic: Option<&'a TrafficFeatures>,
 }
 
 impl ExternalService<'_> {
-    /// The request for its URL.
+    /// The `HttpUri` for its URL.
     pub(in crate::xds) fn http_uri(&self) -> Result<HttpUri, Invalid> {
         Ok(HttpUri {
             uri: self.url.to_owned(),
@@ -49,14 +49,14 @@ impl ExternalService<'_> {
         }
     }
 
-    /// How long an answer may take.
+    /// The request timeout.
     pub(in crate::xds) fn timeout(&self) -> wkt::Duration {
         let http: Option<&HttpTimeout> =
             self.traffic.and_then(|traffic| traffic.cluster.timeout.as_ref()?.http.as_ref());
         duration(http.and_then(|http| http.request_timeout).unwrap_or(TIMEOUT))
     }
 
-    /// When a call is tried again.
+    /// The retry policy for calls to the service.
     pub(in crate::xds) fn retry_policy(&self) -> Result<Option<RetryPolicy>, Invalid> {
         self.traffic.and_then(|traffic| traffic.retry.as_deref()).map(service_retry).transpose()
     }

@@ -1,4 +1,4 @@
-//! Upstreams asked how they are.
+//! Active health checks.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -19,15 +19,15 @@ const INTERVAL: Duration = Duration::from_secs(3);
 const UNHEALTHY: u32 = 3;
 const HEALTHY: u32 = 1;
 
-/// The active check of a cluster. `hostname` is the route's, for checks that name none; `log` is the fleet's, for
-/// checks without a log of their own.
+/// The active health check of a cluster. `hostname` is the route's, used if the check sets no host; `log` is the
+/// fleet's, used if the check has no log of its own.
 pub(in crate::xds) fn health_check(
     source: &ActiveHealthCheck,
     hostname: &str,
     log: Option<&ProxyHealthCheckLog>,
 ) -> core::HealthCheck {
     use health_check::HealthChecker;
-    // Overrides stand at the endpoints.
+    // Overrides are set on the endpoints.
     let ActiveHealthCheck {
         timeout,
         interval,
@@ -83,7 +83,7 @@ pub(in crate::xds) fn health_check(
     check
 }
 
-/// Whom checks ask for that name no host: that of the route, or the backend's name where it stands for many.
+/// The default host of a health check: the route's hostname, or the backend's name if the hostname is a wildcard.
 pub(in crate::xds) fn checked_host<'a>(hostname: &'a str, settings: &[DestinationSetting]) -> Cow<'a, str> {
     let backend = settings.iter().find_map(|setting| setting.metadata.as_deref());
     match backend.filter(|backend| hostname.contains('*') && !backend.name.is_empty()) {
@@ -120,7 +120,7 @@ fn http_check(source: &HttpHealthChecker, hostname: &str) -> health_check::HttpH
     }
 }
 
-/// Statuses as half-open ranges, neighbours joined.
+/// Statuses as half-open ranges, with adjacent ones merged.
 fn ranges(statuses: &[u16]) -> Vec<Int64Range> {
     let mut sorted: Vec<i64> = statuses.iter().copied().map(i64::from).collect();
     sorted.sort_unstable();

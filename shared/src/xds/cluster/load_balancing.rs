@@ -1,4 +1,4 @@
-//! How endpoints are chosen.
+//! Load balancing policies.
 
 use std::sync::LazyLock;
 
@@ -34,8 +34,8 @@ static DEFAULT: LazyLock<LoadBalancingPolicy> = LazyLock::new(|| {
 
 const LEAST_REQUEST: &str = "least_request";
 
-/// The policy of a cluster; none where the IR names a balancer without saying which kind. Weights of backends count with every balancer
-/// if it is `strict`.
+/// The load balancing policy of a cluster; `None` if the IR has a load balancer without an algorithm. If `strict`,
+/// backend weights apply with every algorithm.
 pub(super) fn load_balancing(
     balancer: Option<&LoadBalancer>,
     settings: &[DestinationSetting],
@@ -100,7 +100,7 @@ fn chosen(balancer: &LoadBalancer, localities: LocalityLbConfig, has_weights: bo
     balancer.backend_utilization.as_ref().map(|source| backend_utilization(source, has_weights))
 }
 
-/// For clusters that bring their own.
+/// The policy for cluster types that provide their own load balancer.
 pub(super) fn cluster_provided() -> LoadBalancingPolicy {
     policy("cluster_provided", &ClusterProvided {})
 }
@@ -116,7 +116,7 @@ fn policy<M: Message + Name>(kind: &str, config: &M) -> LoadBalancingPolicy {
     }
 }
 
-/// Localities by weight, unless near endpoints go first.
+/// Locality-weighted load balancing, or zone-aware routing if the local zone is preferred.
 fn localities(near: Option<&PreferLocalZone>) -> LocalityLbConfig {
     let Some(PreferLocalZone { force, min_endpoints_threshold, percentage_enabled }) = near else {
         return weighted_localities();
@@ -150,8 +150,8 @@ fn slow_start(source: Option<&SlowStart>) -> Option<SlowStartConfig> {
     Some(SlowStartConfig { slow_start_window: Some(duration(window)), ..SlowStartConfig::default() })
 }
 
-/// The endpoint a header names, else what the balancer's kind would choose: `weighted` where there are weights, and a balancer without
-/// locality options otherwise.
+/// Uses the endpoint named in a header. The fallback is `weighted` if there are weights, and otherwise the balancer's
+/// algorithm without locality options.
 fn endpoint_override(
     source: &EndpointOverride,
     balancer: &LoadBalancer,
@@ -189,9 +189,10 @@ fn endpoint_override(
     )
 }
 
-/// Weights that endpoints report themselves. It can't weigh localities, so where these have weights it is wrapped.
+/// Weights from the load that endpoints report. This policy ignores locality weights, so it is wrapped in
+/// `wrr_locality` if there are any.
 fn backend_utilization(source: &BackendUtilization, has_weights: bool) -> LoadBalancingPolicy {
-    // `keepResponseHeaders` is the listener's business: the headers are removed there unless it is set.
+    // `keepResponseHeaders` is applied when the IR is built: the load report headers are removed unless it is set.
     let BackendUtilization {
         blackout_period,
         weight_expiration_period,

@@ -54,13 +54,13 @@ use source::ClusterSource;
 
 const BUFFER_LIMIT: u32 = 32 * 1024;
 const CONNECT_SECONDS: i64 = 10;
-/// Envoy's own panic threshold, which needn't be sent.
+/// Envoy's default panic threshold, which needn't be sent.
 const DEFAULT_PANIC_THRESHOLD: u32 = 50;
 /// The field number of `Cluster.load_assignment`.
 const LOAD_ASSIGNMENT: u32 = 33;
 
-/// Adds the cluster, its endpoints and its secrets. Where something of that is wrong, one without endpoints takes its place:
-/// whoever names the cluster has to find it. Envoy Gateway has none there.
+/// Adds the cluster, its endpoints and its secrets. If any of them is invalid, strict mode adds an empty cluster
+/// instead, so that references to it still resolve. Envoy Gateway adds none.
 pub(super) fn add_cluster(source: &ClusterSource<'_>, resources: &mut Resources) -> Result<(), Invalid> {
     let made = add_whole(source, resources);
     if source.strict && !source.name.is_empty() && !resources.has(ResourceType::Cluster, source.name) {
@@ -69,7 +69,7 @@ pub(super) fn add_cluster(source: &ClusterSource<'_>, resources: &mut Resources)
     made
 }
 
-/// The same without anything in its place. A cluster that waits for endpoints would hold up Envoy's warming.
+/// Like `add_cluster`, without the placeholder. A cluster whose endpoints never arrive would block Envoy's warming.
 fn add_whole(source: &ClusterSource<'_>, resources: &mut Resources) -> Result<(), Invalid> {
     let assignment =
         load_assignment(source.name, source.settings, source.traffic.health_check, source.traffic.load_balancer)?;
@@ -93,7 +93,8 @@ fn add_whole(source: &ClusterSource<'_>, resources: &mut Resources) -> Result<()
     Ok(())
 }
 
-/// Adds what a connection by TLS refers to: what the proxy shows, whom it trusts, and the servers of others that have these.
+/// Adds what upstream TLS refers to: client certificates, the CA, and clusters for the external SDS servers that
+/// provide them.
 fn add_secrets(upstream: &TlsUpstreamConfig, resources: &mut Resources) -> Result<(), Invalid> {
     let (certificates, authority) = (&upstream.tls.client_certificates, upstream.tls.ca_certificate.as_ref());
     for url in sds::servers(certificates, authority) {
@@ -156,7 +157,7 @@ fn build(source: &ClusterSource<'_>) -> Result<(Cluster, Option<super::message::
             .backend_connection
             .and_then(|connection| connection.preconnect.as_ref())
             .and_then(preconnect),
-        // An endpoint taken out of DNS or EDS is gone, whatever its health check still says.
+        // Drop an endpoint that is removed from DNS or EDS, even if its health check still passes.
         ignore_health_on_host_removal: true,
         connect_timeout: Some(
             traffic
@@ -188,8 +189,8 @@ fn build(source: &ClusterSource<'_>) -> Result<(Cluster, Option<super::message::
     Ok((cluster, credential))
 }
 
-/// Cluster-wide options that follow from all settings together. A server name of the cluster would override those of
-/// single backends, so it is automatic only when no backend has one.
+/// Cluster-wide protocol options derived from all settings. Auto SNI on the cluster would override the SNI of
+/// individual backends, so it is enabled only if no backend has one.
 fn needs(source: &ClusterSource<'_>) -> Needs {
     let settings = source.settings;
     let negotiation = !settings.is_empty()
@@ -199,7 +200,7 @@ fn needs(source: &ClusterSource<'_>) -> Needs {
         .filter_map(|setting| setting.tls.as_ref())
         .any(|tls| tls.sni.is_some() || tls.auto_sni_from_endpoint_hostname);
     let http2 = settings.iter().any(DestinationSetting::speaks_http2);
-    // Where Envoy negotiates, it takes an empty list for none and offers both versions.
+    // When Envoy negotiates the version, it treats an empty ALPN list as unset and offers both versions.
     let mut lists = settings.iter().filter_map(|setting| setting.tls.as_ref()?.tls.alpn_protocols.as_ref());
     let without_alpn = source.strict && negotiation && !http2 && lists.any(Vec::is_empty);
     Needs {
@@ -210,8 +211,8 @@ fn needs(source: &ClusterSource<'_>) -> Needs {
     }
 }
 
-/// The cluster's own socket, and those of backends with TLS, which their endpoints ask for by name. A dynamic resolver
-/// has no endpoints to ask, so its backend's socket is the cluster's.
+/// The cluster's default transport socket, and a socket match for each TLS backend, which its endpoints select by name.
+/// A dynamic resolver has no endpoints, so its backend's socket becomes the default.
 fn transport_sockets(source: &ClusterSource<'_>, needs: Needs) -> (Option<TransportSocket>, Vec<TransportSocketMatch>) {
     let proxy_protocol = source.traffic.proxy_protocol;
     let given = source.transport_socket.cloned();
@@ -224,7 +225,7 @@ fn transport_sockets(source: &ClusterSource<'_>, needs: Needs) -> (Option<Transp
         let Some(tls) = setting.tls.as_deref() else { continue };
         let mut tls = Cow::Borrowed(tls);
         if source.strict && needs.http1_only && !source.use_client_protocol {
-            // A backend that took the offer would be spoken to in another version than it agreed to.
+            // Don't offer h2: a backend that accepted it would still be sent HTTP/1.1.
             tls.to_mut().tls.alpn_protocols.iter_mut().for_each(|offered| offered.retain(|name| name != "h2"));
         }
         let plain = upstream_socket(&tls, needs.auto_sni, source.endpoint_type);
@@ -249,8 +250,8 @@ fn transport_sockets(source: &ClusterSource<'_>, needs: Needs) -> (Option<Transp
     (own, matches)
 }
 
-/// Filters on the way to the upstream, which end in the codec, and the credential one of them injects. A backend with
-/// filters has its cluster for itself.
+/// The upstream HTTP filters, ending in the codec, and the secret for credential injection. A backend with filters
+/// always has its own cluster.
 fn upstream_filters(source: &ClusterSource<'_>) -> (Vec<HttpFilter>, Option<super::message::pb::tls::Secret>) {
     let mut filters = Vec::new();
     let injection = source

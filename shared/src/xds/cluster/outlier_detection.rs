@@ -1,4 +1,4 @@
-//! Endpoints put aside because of their answers.
+//! Outlier detection.
 
 use crate::ir::traffic::health_check::OutlierDetection;
 use crate::xds::message::pb::cluster;
@@ -25,7 +25,7 @@ pub(super) fn outlier_detection(source: &OutlierDetection) -> cluster::OutlierDe
         consecutive_local_origin_failure: consecutive_local_origin_failures.map(uint32),
         consecutive_5xx: consecutive_5xx_errors.map(uint32),
         consecutive_gateway_failure: consecutive_gateway_errors.map(uint32),
-        // Envoy only watches these two unless told to enforce them.
+        // By default Envoy detects these two but doesn't enforce them.
         enforcing_consecutive_gateway_failure: consecutive_gateway_errors.map(|_| uint32(100)),
         failure_percentage_threshold: failure_percentage_threshold.map(uint32),
         enforcing_failure_percentage: failure_percentage_threshold.map(|_| uint32(100)),

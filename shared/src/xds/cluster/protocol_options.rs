@@ -19,7 +19,7 @@ use crate::xds::message::string_match::string_matcher;
 use crate::xds::message::values::{boolean, duration, extension, percent, uint32};
 use crate::xds::route::hash_policy::hash_policies;
 
-/// The key these options stand under in a cluster.
+/// The key of these options in a cluster's `typed_extension_protocol_options`.
 pub(super) const KEY: &str = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
 
 const MAX_STREAMS: u32 = 100;
@@ -49,7 +49,7 @@ pub(in crate::xds) fn listener_http2(source: Option<&Http2Settings>) -> Http2Pro
 /// HTTP/1 options towards upstreams: like the listener's, except for upgrades it ignores.
 fn upstream_http1(source: Option<&Http1Settings>) -> Http1ProtocolOptions {
     let Some(source) = source else { return Http1ProtocolOptions::default() };
-    // Where to close connections by age is the connection manager's business.
+    // `disable_safe_max_connection_duration` is set on the connection manager.
     let Http1Settings {
         enable_trailers,
         preserve_header_case,
@@ -96,20 +96,20 @@ fn upstream_http2(source: Option<&Http2Settings>) -> Http2ProtocolOptions {
     }
 }
 
-/// What the cluster's settings together ask of the protocol.
+/// The protocol requirements of all the cluster's settings together.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Needs {
     /// Negotiate the version by ALPN: every backend uses TLS.
     pub(super) negotiation: bool,
     /// A backend speaks HTTP/2 without negotiation.
     pub(in crate::xds) http2: bool,
-    /// A backend must be spoken to in HTTP/1.1.
+    /// A backend requires HTTP/1.1.
     pub(super) http1_only: bool,
     /// The request's host is the TLS server name.
     pub(in crate::xds) auto_sni: bool,
 }
 
-/// The cluster's HTTP options, where anything asks for them; `filters` run on the way to the upstream.
+/// The cluster's HTTP protocol options, if any are needed; `filters` are the upstream HTTP filters.
 pub(super) fn upstream_options(source: &ClusterSource<'_>, needs: Needs, filters: Vec<HttpFilter>) -> Option<wkt::Any> {
     let http1_set =
         source.http1.is_some_and(|http1| http1.enable_trailers || http1.preserve_header_case || http1.http10.is_some());
@@ -140,7 +140,7 @@ pub(super) fn upstream_options(source: &ClusterSource<'_>, needs: Needs, filters
     })
 }
 
-/// Which version is spoken; the first that applies.
+/// Chooses the upstream HTTP version; the first case that applies wins.
 fn version(source: &ClusterSource<'_>, needs: Needs, http1_set: bool) -> UpstreamProtocolOptions {
     let http1 = || upstream_http1(source.http1);
     let http2 = || upstream_http2(source.traffic.http2);
@@ -172,7 +172,7 @@ fn version(source: &ClusterSource<'_>, needs: Needs, http1_set: bool) -> Upstrea
     }
 }
 
-/// A dynamic resolver must take server name and accepted names from the host it resolves.
+/// Auto SNI. A dynamic resolver must take both the SNI and the accepted SANs from the host it resolves.
 fn server_name(endpoint_type: EndpointType, needs: Needs) -> Option<UpstreamHttpProtocolOptions> {
     let dynamic = endpoint_type == EndpointType::DynamicResolver;
     (dynamic || needs.auto_sni).then(|| UpstreamHttpProtocolOptions {
@@ -182,7 +182,8 @@ fn server_name(endpoint_type: EndpointType, needs: Needs) -> Option<UpstreamHttp
     })
 }
 
-/// Ages and counts of connections. How long a stream may live is the route's business where there is one.
+/// Connection timeouts and the request limit per connection. The maximum stream duration is set on the route, if there
+/// is one.
 fn common_options(source: &ClusterSource<'_>) -> Option<CommonOptions> {
     let timeout = source.traffic.timeout.and_then(|timeout| timeout.http.as_ref()).map(|http| &http.cluster);
     let options = CommonOptions {

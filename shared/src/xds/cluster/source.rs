@@ -16,7 +16,7 @@ use crate::ir::traffic::load_balancer::LoadBalancer;
 use crate::ir::traffic::timeout::Timeout;
 use crate::xds::message::pb::core::TransportSocket;
 
-/// What traffic policies say of a cluster.
+/// The traffic policy settings of a cluster.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::xds) struct Traffic<'a> {
     pub(in crate::xds) load_balancer: Option<&'a LoadBalancer>,
@@ -32,7 +32,7 @@ pub(in crate::xds) struct Traffic<'a> {
 }
 
 impl<'a> Traffic<'a> {
-    /// What the cluster's part of a policy says.
+    /// Borrows the cluster settings of a traffic policy.
     pub(in crate::xds) fn of(source: Option<&'a ClusterTrafficFeatures>) -> Self {
         let Some(source) = source else { return Self::default() };
         let ClusterTrafficFeatures {
@@ -62,7 +62,7 @@ impl<'a> Traffic<'a> {
     }
 }
 
-/// All a cluster is made from.
+/// All inputs for building a cluster.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::xds) struct ClusterSource<'a> {
     pub(in crate::xds) name: &'a str,
@@ -78,16 +78,17 @@ pub(in crate::xds) struct ClusterSource<'a> {
     pub(in crate::xds) ip_family: Option<IpFamily>,
     pub(in crate::xds) metadata: Option<&'a ResourceMetadata>,
     pub(in crate::xds) stat_name: Option<&'a str>,
-    /// TLS that no backend asks for, but who makes the cluster.
+    /// A transport socket supplied by the caller rather than by a backend's TLS settings.
     pub(in crate::xds) transport_socket: Option<&'a TransportSocket>,
-    /// Whether a route sends requests here, whose own options hold then.
+    /// Whether a route sends requests here, in which case the route's own options apply.
     pub(in crate::xds) of_route: bool,
-    /// Whether what Envoy Gateway gets wrong is put right here ([`Config::strict`](crate::config::Config::strict)).
+    /// Whether to fix Envoy Gateway's bugs rather than reproduce them
+    /// ([`Config::strict`](crate::config::Config::strict)).
     pub(in crate::xds) strict: bool,
 }
 
 impl<'a> ClusterSource<'a> {
-    /// A cluster of `settings` with nothing special about it.
+    /// A cluster of `settings` with default options.
     pub(in crate::xds) fn new(name: &'a str, settings: &'a [DestinationSetting]) -> Self {
         Self {
             name,
@@ -108,7 +109,7 @@ impl<'a> ClusterSource<'a> {
         }
     }
 
-    /// A cluster of a whole destination with nothing special about it.
+    /// A cluster of a whole destination with default options.
     pub(in crate::xds) fn of(destination: &'a RouteDestination) -> Self {
         Self { metadata: destination.metadata.as_deref(), ..Self::new(&destination.name, &destination.settings) }
     }

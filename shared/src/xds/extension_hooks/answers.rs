@@ -1,4 +1,4 @@
-//! What servers answer, judged as if a user had written it: Envoy refuses a whole resource over one field.
+//! Validates extension server responses like user input: Envoy rejects a whole resource over one invalid field.
 
 use std::sync::Arc;
 
@@ -13,21 +13,21 @@ use crate::xds::message::json::settled;
 use crate::xds::message::rules;
 use crate::xds::table::{Resource, ResourceType, TypeTable};
 
-/// What a server said, after it was judged.
+/// A validated extension server response.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Changed {
-    /// The piece stays as it is.
+    /// No change.
     Nothing,
-    /// This is in its place.
+    /// A replacement for the message that was sent.
     Piece(Bytes),
-    /// These are in the place of all resources.
+    /// Replacements for all resources.
     Everything(Arc<Lists>),
 }
 
 /// The field that holds the name of every resource.
 const NAME: u32 = 1;
 
-/// What a server wants proxies to be served, for each type it gets.
+/// The resources returned by the translation hook, by type.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Lists {
     pub(super) clusters: TypeTable,
@@ -36,7 +36,7 @@ pub(super) struct Lists {
     pub(super) routes: TypeTable,
 }
 
-/// The resources of an answer, if all of them can be served.
+/// The resources in a response, if all of them are valid.
 fn lists(response: &api::PostTranslateModifyResponse) -> Result<Lists, String> {
     let api::PostTranslateModifyResponse { clusters, secrets, listeners, routes } = response;
     let table = |kind: ResourceType, bodies: &[Bytes]| {
@@ -54,7 +54,7 @@ fn lists(response: &api::PostTranslateModifyResponse) -> Result<Lists, String> {
     })
 }
 
-/// An encoded resource under the name it gives itself.
+/// Wraps an encoded resource, taking the name from its `name` field.
 pub(super) fn named(kind: ResourceType, body: &Bytes) -> Result<Resource, String> {
     let name = fields(body).find(|field| field.number == NAME).and_then(|field| field.content);
     let name = name.map(|content| body.slice(content)).filter(|name| !name.is_empty());
@@ -62,13 +62,13 @@ pub(super) fn named(kind: ResourceType, body: &Bytes) -> Result<Resource, String
     Ok(Resource::new(String::from_utf8_lossy(&name).as_ref(), body.clone()))
 }
 
-/// Why an answer can't be served, if it can't.
+/// The validation error of a response, if any.
 #[must_use]
 pub fn unfit(hook: Hook, answer: &Answer) -> Option<String> {
     judge(hook, answer).err()
 }
 
-/// What an answer says, if it can be served.
+/// Decodes and validates a response.
 pub(super) fn judge(hook: Hook, answer: &Answer) -> Result<Changed, String> {
     let response = match answer {
         Answer::Given(response) => response.clone(),
@@ -92,7 +92,7 @@ pub(super) fn judge(hook: Hook, answer: &Answer) -> Result<Changed, String> {
     }
 }
 
-/// Envoy's name of the message that a hook is about.
+/// The full name of the Envoy message that a hook modifies.
 const fn message(hook: Hook) -> &'static str {
     match hook {
         Hook::Route => "envoy.config.route.v3.Route",
@@ -104,7 +104,7 @@ const fn message(hook: Hook) -> &'static str {
     }
 }
 
-/// A message from outside as we would have made it, if Envoy takes it.
+/// Normalizes the encoding of a message from a server and validates it against Envoy's rules.
 fn fit(message: &str, encoded: &[u8]) -> Result<Vec<u8>, String> {
     let settled = settled(message, encoded).map_err(|error| error.message)?;
     let what = message.rsplit('.').next().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Putting a piece to one server after the other, and noting what comes of it.
+//! Passes a message through each extension server in turn, and records the results.
 
 use std::sync::Arc;
 
@@ -11,51 +11,51 @@ use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::extension_server::{Answer, Answers, ExtensionServer, Question, QuestionId, Questions};
 use crate::xds::problem::Problem;
 
-/// The reason of a fleet that waits for a server.
+/// The fault reason of a fleet that is held back because a server failed.
 const FAILED: &str = "ExtensionServerFailed";
 
-/// The feature of a problem with a server without which the piece goes on.
+/// The `feature` of a problem with a fail-open server: the message is served without the server's changes.
 pub const FAILED_OPEN: &str = "failOpen";
-/// The feature of a problem with a server without which a route is closed.
+/// The `feature` of a problem with a fail-closed server: the route is closed.
 pub const FAILED_CLOSED: &str = "extensionServer";
 
 type Judgement = Result<Changed, Arc<str>>;
 
-/// Judgements of answers: each is judged once.
+/// A cache of validation results, so that each response is validated once.
 #[derive(Clone, Debug, Default)]
 pub struct Judged(FxHashMap<QuestionId, (Arc<Answer>, Judgement)>);
 
-/// What came of asking about a fleet.
+/// The result of running the hooks for a fleet.
 #[derive(Clone, Debug, Default)]
 pub struct Heard {
-    /// All that there was to ask so far, answered or not.
+    /// All hook requests so far, answered or not.
     pub questions: Questions,
-    /// What isn't answered yet: until it is, the table isn't what it shall be.
+    /// The unanswered requests. The table is incomplete until there are none.
     pub open: Vec<Arc<Question>>,
-    /// Why the fleet has to keep what it has.
+    /// Failures that make the fleet keep its current configuration.
     pub faults: Vec<Diagnostic>,
-    /// What goes on without what a server would have made of it, and what is closed.
+    /// Messages that are served without a server's changes, and routes that are closed.
     pub problems: Vec<Problem>,
 }
 
-/// A piece that servers are asked about.
+/// Describes a message that is sent to servers.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Piece<'p> {
     pub(super) hook: Hook,
-    /// What it is, for people.
+    /// A human-readable description.
     pub(super) about: &'p str,
 }
 
-/// Why a piece isn't what it shall be.
+/// Why a hook produced no result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Unheard {
     /// A server hasn't answered yet.
     Open,
-    /// A server that has to be heard failed.
+    /// A fail-closed server failed.
     Failed(String),
 }
 
-/// A round of questions about one fleet.
+/// The state of one run of the hooks for a fleet.
 pub(super) struct Asking<'a> {
     servers: &'a [ExtensionServer],
     answers: &'a Answers,
@@ -69,17 +69,18 @@ impl<'a> Asking<'a> {
         Self { servers, answers, known, judged: Judged::default(), heard: Heard::default() }
     }
 
-    /// The servers that want to see what `hook` is about, in order.
+    /// The servers that registered for `hook`, in order.
     pub(super) fn wanting(&self, hook: Hook) -> impl Iterator<Item = &'a ExtensionServer> + use<'a> {
         self.servers.iter().filter(move |server| server.hooks.contains(&hook))
     }
 
-    /// Whether nothing stands in the way of the next question.
+    /// Whether every request so far is answered and nothing holds the fleet back.
     pub(super) fn is_settled(&self) -> bool {
         self.heard.open.is_empty() && self.heard.faults.is_empty()
     }
 
-    /// Has every server that wants to see the piece change it; `request` makes the question from what it is by then.
+    /// Passes `body` through every server registered for the hook. `request` builds each request from the previous
+    /// server's result.
     pub(super) fn put(
         &mut self,
         piece: Piece<'_>,
@@ -95,7 +96,7 @@ impl<'a> Asking<'a> {
         Ok(body)
     }
 
-    /// What one server says; nothing where it fails and needn't be heard.
+    /// Looks up one server's response. A failure of a fail-open server counts as no change.
     pub(super) fn ask(
         &mut self,
         server: &ExtensionServer,
@@ -134,14 +135,14 @@ impl<'a> Asking<'a> {
         Ok(Changed::Nothing)
     }
 
-    /// The fleet keeps what it has, for this.
+    /// Records a server failure as a fault, so that the fleet keeps its current configuration.
     pub(super) fn hold_back(&mut self, unheard: Unheard) {
         if let Unheard::Failed(error) = unheard {
             self.heard.faults.push(Diagnostic::new(FieldPath::root(), FAILED, error));
         }
     }
 
-    /// Says that a route is closed.
+    /// Reports that a route is closed.
     pub(super) fn close(&mut self, route: &str, error: &str) {
         let message = format!("{error}; the route answers 500 until the server has seen it");
         self.heard.problems.push(Problem { object: route.into(), feature: FAILED_CLOSED, message });

@@ -1,4 +1,5 @@
-//! Clusters of routes that refer to objects of a server, and the endpoints of all clusters that routes send requests to.
+//! The cluster hook, for routes that refer to extension resources, and the endpoints hook, for all clusters that routes
+//! send requests to.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,10 +15,10 @@ use crate::ir::xds::Xds;
 use crate::proto::extension as api;
 use crate::xds::table::{ResourceType, Table};
 
-/// Clusters that aren't what they should be, and why.
+/// Clusters whose hook failed, with the error.
 pub(super) type Lost = BTreeMap<Arc<str>, String>;
 
-/// Has servers change clusters and endpoints. Returns the clusters that no request may be sent to.
+/// Applies the cluster and endpoints hooks. Returns the clusters that no request may be sent to.
 pub(super) fn apply(ir: &Xds, asking: &mut Asking<'_>, table: &mut Table) -> Lost {
     if asking.wanting(Hook::Endpoints).next().is_some() {
         endpoints(ir, asking, table);
@@ -78,7 +79,7 @@ pub(super) fn routes(ir: &Xds) -> impl Iterator<Item = &Arc<HttpRoute>> {
     ir.http.iter().flat_map(|listener| listener.routes.iter())
 }
 
-/// The names that clusters of a route can have: that of its destination, or of each part of it.
+/// The possible cluster names of a route: that of its destination, and that of each backend.
 pub(super) fn clusters(route: &Arc<HttpRoute>) -> impl Iterator<Item = &Arc<str>> {
     let destination = route.destination.as_deref();
     let settings = destination.into_iter().flat_map(|destination| &destination.settings);

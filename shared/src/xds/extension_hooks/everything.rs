@@ -1,4 +1,5 @@
-//! All clusters, secrets, listeners and route configurations at once: what a server answers is in their place.
+//! The translation hook: a server gets all clusters, secrets, listeners and route configurations, and its response
+//! replaces them.
 
 use prost::Message as _;
 
@@ -12,7 +13,7 @@ use crate::names::SYSTEM_TRUST_STORE;
 use crate::proto::extension as api;
 use crate::xds::table::{ResourceType, Table, TypeTable};
 
-/// Has servers change the table as a whole. `policies` are those on its Gateways.
+/// Applies the translation hook to the whole table. `policies` are the extension policies on the fleet's Gateways.
 pub(super) fn apply(policies: &[UnstructuredRef], asking: &mut Asking<'_>, table: &mut Table) {
     let piece = Piece { hook: Hook::Translation, about: "all resources" };
     for server in asking.wanting(Hook::Translation) {
@@ -48,7 +49,7 @@ pub(super) fn apply(policies: &[UnstructuredRef], asking: &mut Asking<'_>, table
     }
 }
 
-/// Puts resources in the place of others. What all trust who trust the system's authorities stays.
+/// Replaces `old` with `new`, but keeps the shared system trust store secret.
 fn replace(old: &mut TypeTable, new: &TypeTable) {
     let authorities = old.get(SYSTEM_TRUST_STORE).cloned();
     *old = new.clone();

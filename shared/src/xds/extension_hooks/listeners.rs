@@ -1,4 +1,4 @@
-//! Listeners, with the policies on them.
+//! The listener hook, which also gets the listener's extension policies.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::xds::message::pb::core::{address, socket_address};
 use crate::xds::message::pb::listener::Listener;
 use crate::xds::table::{Resource, ResourceType, Table};
 
-/// Has servers change listeners.
+/// Applies the listener hook.
 pub(super) fn apply(ir: &Xds, asking: &mut Asking<'_>, table: &mut Table) {
     if asking.wanting(Hook::HttpListener).next().is_none() {
         return;
@@ -30,14 +30,14 @@ pub(super) fn apply(ir: &Xds, asking: &mut Asking<'_>, table: &mut Table) {
             api::PostHttpListenerModifyRequest { listener, post_listener_context: context }.encode_to_vec()
         });
         match made.and_then(|body| named(ResourceType::Listener, &body).map_err(Unheard::Failed)) {
-            // One by another name stands beside it.
+            // A renamed listener is added next to the original.
             Ok(listener) => table.of_mut(ResourceType::Listener).insert(Arc::new(listener)),
             Err(unheard) => asking.hold_back(unheard),
         }
     }
 }
 
-/// The policies on the listeners that became this one of Envoy's, each once.
+/// The policies of the IR listeners that were merged into this Envoy listener, without duplicates.
 fn policies(ir: &Xds, listener: &Resource) -> Vec<UnstructuredRef> {
     let Some((address, port)) = place(listener) else { return Vec::new() };
     let here = ir.listeners().filter(|core| core.address == address && core.port == port);
@@ -50,7 +50,7 @@ fn policies(ir: &Xds, listener: &Resource) -> Vec<UnstructuredRef> {
     policies
 }
 
-/// Where a listener listens.
+/// A listener's address and port.
 fn place(listener: &Resource) -> Option<(String, u32)> {
     let Some(address::Address::SocketAddress(place)) = Listener::decode(listener.body.clone()).ok()?.address?.address
     else {

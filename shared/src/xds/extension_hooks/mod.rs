@@ -1,7 +1,7 @@
-//! What extension servers make of the resources of a fleet. Nobody is asked here: answers that aren't there yet are named,
-//! and the fleet keeps what it has until they are.
+//! Applies extension server hooks to a fleet's resources. No server is called here: unanswered requests are returned to
+//! the caller, and the fleet keeps its current configuration until they are answered.
 //!
-//! What fails about one route closes that route. What fails about a piece that all share holds the fleet back.
+//! A failure that affects one route closes that route. A failure that affects a shared resource holds the fleet back.
 
 mod answers;
 mod asking;
@@ -20,7 +20,7 @@ use asking::Asking;
 pub use asking::{FAILED_CLOSED, FAILED_OPEN, Heard, Judged};
 pub use objects::objects_in;
 
-/// Has servers change `table`, which `patch` is applied to before they see it as a whole.
+/// Applies all hooks to `table`. `patch` runs just before the translation hook.
 pub(super) fn apply(
     ir: &Xds,
     options: &Options,

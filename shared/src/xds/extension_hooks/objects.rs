@@ -1,4 +1,4 @@
-//! Objects of the kinds that servers know, as they get them.
+//! The extension resources that are sent to servers along with a hook request.
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -9,7 +9,7 @@ use crate::extension_server::Question;
 use crate::ir::route::extension_ref::UnstructuredRef;
 use crate::proto::extension::{self as api, ExtensionResource};
 
-/// The objects of these `kinds`; all of them where there are none, as Envoy Gateway does. The version doesn't count.
+/// The objects of these `kinds`, ignoring the version. If `kinds` is empty, all objects, as in Envoy Gateway.
 pub(super) fn known_as<'k>(
     kinds: impl Iterator<Item = &'k GroupVersionKind> + Clone,
     objects: &[UnstructuredRef],
@@ -20,7 +20,7 @@ pub(super) fn known_as<'k>(
     known.map(|object| ExtensionResource { unstructured_bytes: object.to_string().into() }).collect()
 }
 
-/// The objects that a server gets with a question, as JSON.
+/// The objects included in a hook request, as JSON.
 #[must_use]
 pub fn objects_in(question: &Question) -> Vec<Bytes> {
     let request = question.request.clone();

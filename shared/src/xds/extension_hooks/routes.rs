@@ -1,5 +1,5 @@
-//! Routes that refer to objects of a server or have its policies, and virtual hosts. A route configuration is taken apart into
-//! its encoded pieces and put together again.
+//! The route hook, for routes with extension resources or policies, and the virtual host hook. A route configuration is
+//! split into its encoded parts and reassembled.
 
 use std::sync::Arc;
 
@@ -23,14 +23,14 @@ use crate::xds::table::{Resource, ResourceType, Table};
 
 /// The field number of `Route.name`.
 const ROUTE_NAME: u32 = 14;
-/// Those of `VirtualHost.name` and `VirtualHost.domains`.
+/// The field numbers of `VirtualHost.name` and `VirtualHost.domains`.
 const HOST_NAME: u32 = 1;
 const DOMAINS: u32 = 2;
 
-/// The routes that concern a server, by name.
+/// The routes with extension resources or policies, by name.
 type Concerned<'i> = FxHashMap<&'i str, &'i Arc<HttpRoute>>;
 
-/// Has servers change routes and virtual hosts. Routes to clusters that are `lost` answer 500.
+/// Applies the route and virtual host hooks. Routes to `lost` clusters respond with 500.
 pub(super) fn apply(ir: &Xds, lost: &Lost, asking: &mut Asking<'_>, table: &mut Table) {
     let concerns =
         |route: &&Arc<HttpRoute>| !route.extension_refs.is_empty() || !route.extension_server_policies.is_empty();
@@ -57,7 +57,7 @@ fn with_field(message: &Bytes, number: u32, mut change: impl FnMut(Bytes) -> Byt
     made
 }
 
-/// The texts in the fields `number` of a message.
+/// The string values of the field `number` of a message.
 fn texts(message: &Bytes, number: u32) -> impl Iterator<Item = String> {
     let found = fields(message).filter(move |field| field.number == number).filter_map(|field| field.content);
     found.map(|content| String::from_utf8_lossy(&message.slice(content)).into_owned())
@@ -82,7 +82,7 @@ fn of_host(concerned: &Concerned<'_>, lost: &Lost, asking: &mut Asking<'_>, host
         }
     });
     let made = Bytes::from(made);
-    // Nobody but us knows of hosts that only send clients away.
+    // Virtual hosts that only reject misdirected requests are internal, and aren't sent to servers.
     let is_ours = || VirtualHost::decode(made.clone()).is_ok_and(|host| sends_away(&host));
     if is_open || asking.wanting(Hook::VirtualHost).next().is_none() || is_ours() {
         return made;

@@ -1,4 +1,4 @@
-//! Requests refused while upstreams fail.
+//! Admission control: rejects requests while upstreams are failing.
 
 use crate::ir::traffic::admission_control::{AdmissionControl, AdmissionControlSuccessCriteria};
 use crate::xds::message::encode::pack;
@@ -10,7 +10,7 @@ use crate::xds::message::pb::hcm::{HttpFilter, http_filter};
 use crate::xds::message::pb::types::Int32Range;
 use crate::xds::message::values::{boolean, duration, percent};
 
-/// Names of gRPC status codes, each at the place of its number.
+/// Names of gRPC status codes, indexed by code.
 const GRPC_STATUSES: [&str; 17] = [
     "Ok",
     "Cancelled",
@@ -31,7 +31,7 @@ const GRPC_STATUSES: [&str; 17] = [
     "Unauthenticated",
 ];
 
-/// The filter on the way to an upstream.
+/// The upstream HTTP filter.
 pub(in crate::xds) fn upstream_filter(source: &AdmissionControl) -> HttpFilter {
     let AdmissionControl {
         sampling_window,
@@ -51,7 +51,7 @@ pub(in crate::xds) fn upstream_filter(source: &AdmissionControl) -> HttpFilter {
             .map(|value| RuntimeDouble { default_value: value.into(), ..RuntimeDouble::default() }),
         rps_threshold: min_request_rate.map(|value| RuntimeUInt32 { default_value: value, ..RuntimeUInt32::default() }),
         max_rejection_probability: max_rejection_percent.map(runtime_percent),
-        // Envoy demands criteria, be they empty.
+        // Envoy requires criteria, even if they are empty.
         evaluation_criteria: Some(admission_control::EvaluationCriteria::SuccessCriteria(criteria(
             success_criteria.as_ref(),
         ))),

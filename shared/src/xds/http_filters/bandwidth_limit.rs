@@ -1,4 +1,4 @@
-//! How many bytes a second are let through. A filter knows one limit, so each direction has its own.
+//! Bandwidth limits. A filter supports only one limit, so each direction has its own filter.
 
 use super::super::problem::Invalid;
 use crate::ir::listener::http::HttpListener;

@@ -42,7 +42,7 @@ pub(super) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     for compression in compressions {
         route.typed_per_filter_config.insert(name(compression.r#type), pack(&config));
     }
-    // An upstream that compresses too would keep Envoy from doing it as the policy says.
+    // If the upstream compressed the response, Envoy wouldn't apply the policy's compression.
     let removed = &mut route.request_headers_to_remove;
     if !compressions.is_empty() && !removed.iter().any(|name| name == ACCEPT_ENCODING) {
         removed.push(ACCEPT_ENCODING.to_owned());

@@ -1,4 +1,4 @@
-//! Protection of the proxy's own loopback where the request's host is the upstream.
+//! Denies requests to the proxy's own loopback on dynamic resolver routes.
 
 use std::sync::LazyLock;
 
@@ -34,7 +34,7 @@ const LOOPBACK: [&str; 7] = [
 
 static FOR_AUTHORITY: LazyLock<Any> = LazyLock::new(|| pack(&deny_loopback(":authority")));
 
-/// Without rules of its own, so that it refuses nothing but what a route's rules say.
+/// The RBAC filter has no rules of its own, so only per-route rules deny requests.
 pub(super) fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let wanted = chained.routes.iter().any(|route| is_dynamic(route));
     Ok(wanted
@@ -53,7 +53,7 @@ pub(super) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     }
     let host = source.url_rewrite.as_ref().and_then(|rewrite| rewrite.host.as_ref());
     let config = match host {
-        // A host fixed in the configuration is its author's decision.
+        // A literal host rewrite is the author's choice, so it isn't checked.
         Some(HttpHostModifier { name: Some(_), .. }) => return,
         Some(HttpHostModifier { header: Some(header), .. }) => pack(&deny_loopback(header)),
         _ => FOR_AUTHORITY.clone(),

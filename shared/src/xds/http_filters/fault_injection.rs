@@ -1,4 +1,4 @@
-//! Requests delayed and aborted on purpose. The filter of the chain does nothing; routes bring their faults.
+//! Fault injection. The listener's filter does nothing by itself; delays and aborts are configured per route.
 
 use super::super::problem::Invalid;
 use crate::ir::listener::http::HttpListener;

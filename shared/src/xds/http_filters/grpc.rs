@@ -1,4 +1,4 @@
-//! gRPC-Web and statistics of gRPC methods. Only the listener a connection manager is made for decides about them.
+//! gRPC-Web and gRPC method statistics. If listeners share a connection manager, only the first one's settings apply.
 
 use super::super::problem::Invalid;
 use crate::ir::listener::client_settings::GrpcSettings;

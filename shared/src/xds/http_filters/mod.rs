@@ -1,4 +1,4 @@
-//! The HTTP filters of a connection manager and of single routes, in one visible order.
+//! The HTTP filters of a connection manager and their per-route config, with the filter order in one table.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -33,9 +33,9 @@ pub(super) mod router;
 pub(super) mod security;
 mod session_persistence;
 
-/// Adds the filters of one kind that the requests of one listener need.
+/// Builds the filters of one kind that a listener needs.
 type Chain = fn(&HcmSource<'_>, &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid>;
-/// Adds what one route says to a filter of one kind.
+/// Adds a route's per-route config for one kind of filter.
 type PerRoute = fn(&mut Route, &HttpRoute, &HttpListener);
 
 /// One kind of filter. Filters whose name begins with the kind's name are of that kind.
@@ -48,9 +48,9 @@ struct Kind {
 const NONE: Chain = |_, _| Ok(Vec::new());
 const NOTHING: PerRoute = |_, _, _| {};
 
-/// Every kind in the order requests meet them; the order is Envoy Gateway's. Among others: overridden responses come
-/// first, to see what later filters answer; health checks of load balancers before anything could refuse them; CORS
-/// before authentication, which preflight requests don't pass; the router last.
+/// Every kind in request order, which is Envoy Gateway's. In particular: response overrides come first, to see the
+/// responses of later filters; load balancers' health checks come before anything that could reject them; CORS comes
+/// before authentication, which preflight requests would fail; the router is last.
 const ORDER: &[Kind] = &[
     Kind {
         name: "envoy.filters.http.custom_response",
@@ -114,10 +114,10 @@ const ORDER: &[Kind] = &[
     Kind { name: "envoy.filters.http.router", chain: router::chain, route: NOTHING },
 ];
 
-/// What of a route's filters can't be described to Envoy.
+/// Checks that a route's config for one kind of filter can be built.
 type Fault = fn(&HttpRoute, &HttpListener) -> Result<(), Invalid>;
 
-/// Filters that may find what a route asks of them impossible.
+/// The checks of filters whose per-route config can be invalid.
 const FAULTS: &[Fault] = &[
     security::ext_auth::fault,
     security::oidc::fault,
@@ -132,7 +132,7 @@ const FAULTS: &[Fault] = &[
     rate_limit::local::fault,
 ];
 
-/// Who may use a route, and who may use the proxy's own loopback.
+/// The RBAC filters: route authorization, and protection of the proxy's own loopback.
 fn access(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let mut filters = security::authorization::chain(source, chained)?;
     filters.extend(dynamic_forward_proxy::chain(source, chained)?);
@@ -143,7 +143,7 @@ fn header_mutation(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec
     Ok(super::listener::header_mutation::late_mutations(chained.listener.headers.as_ref())?.into_iter().collect())
 }
 
-/// Kinds of which a policy can have several. Their names end with the place that their author gave them.
+/// Kinds of which a policy can have several. Their names end with their index in the policy.
 const NUMBERED: [&str; 4] = [
     "envoy.filters.http.lua",
     "envoy.filters.http.ext_proc",
@@ -155,7 +155,7 @@ fn place(name: &str) -> Option<u32> {
     name.rsplit('/').next()?.parse().ok()
 }
 
-/// The filters of a connection manager. Where listeners share it, the first one to bring a filter decides its options.
+/// The filters of a connection manager. If listeners share it, the first listener that needs a filter sets its options.
 pub(super) fn http_filters(source: &HcmSource<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let mut filters: Vec<HttpFilter> = Vec::new();
     for kind in ORDER {
@@ -175,7 +175,7 @@ pub(super) fn http_filters(source: &HcmSource<'_>) -> Result<Vec<HttpFilter>, In
     Ok(filters)
 }
 
-/// Adds what a route says to each kind of filter.
+/// Adds a route's per-route config for every kind of filter.
 pub(super) fn configure_route(route: &mut Route, source: &HttpRoute, listener: &HttpListener, strict: bool) {
     security::authorization::route(route, source, strict);
     for kind in ORDER {
@@ -183,7 +183,8 @@ pub(super) fn configure_route(route: &mut Route, source: &HttpRoute, listener: &
     }
 }
 
-/// Why a route can't be protected as it must be; then it must not be served. One that answers 500 anyway needs nothing.
+/// Errors in a route's filter config. A route with any must not be served, as it would be unprotected. Routes that
+/// respond with 500 anyway aren't checked.
 pub(super) fn faults(source: &HttpRoute, listener: &HttpListener) -> Vec<Invalid> {
     if source.direct_response.as_ref().is_some_and(|response| response.status_code == Some(500)) {
         return Vec::new();
@@ -191,11 +192,11 @@ pub(super) fn faults(source: &HttpRoute, listener: &HttpListener) -> Vec<Invalid
     FAULTS.iter().filter_map(|fault| fault(source, listener).err()).collect()
 }
 
-/// What Envoy would refuse of the filters that a route needs.
+/// Validates the filters that a route needs against Envoy's rules, and returns the first error.
 pub(super) fn refused_filter(source: &HttpRoute) -> Option<Invalid> {
     static NOBODYS: LazyLock<(HttpListener, Options)> = LazyLock::new(|| {
         let mut listener = HttpListener::default();
-        // Some filters are named after theirs.
+        // Some filters are named after their listener.
         "listener".clone_into(&mut listener.core.name);
         (listener, Options::default())
     });
@@ -226,13 +227,13 @@ fn filter<M: Message + Name>(name: &str, config: &M) -> HttpFilter {
     }
 }
 
-/// Turns on the filter of this name for a route, as it is.
+/// Enables the named filter for a route, without overriding its config.
 fn enable(route: &mut Route, name: String) {
     let config = FilterConfig { config: Some(Any::default()), ..FilterConfig::default() };
     route.typed_per_filter_config.insert(name, pack(&config));
 }
 
-/// The first of each name, by name: many routes can have the same.
+/// Deduplicates by name, keeping the first, and sorts by name. Many routes can share one item.
 fn first_by_name<'a, T>(all: impl Iterator<Item = &'a T>, name: fn(&T) -> &String) -> Vec<&'a T> {
     let mut first: BTreeMap<&str, &T> = BTreeMap::new();
     for one in all {
@@ -252,7 +253,7 @@ pub(super) fn concerns_chain(route: &HttpRoute) -> bool {
         || route.destination.as_ref().is_some_and(|destination| destination.is_dynamic_resolver())
 }
 
-/// Whether what traffic policies say needs filters.
+/// Whether these traffic settings need HTTP filters.
 const fn asks_filters(traffic: &TrafficFeatures) -> bool {
     let TrafficFeatures {
         cluster: _,

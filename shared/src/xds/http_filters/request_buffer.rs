@@ -1,4 +1,4 @@
-//! Requests read whole before they go on. The filter is off; each route that wants it brings its own limit.
+//! Request buffering. The filter is disabled by default; each route that uses it sets its own limit.
 
 use super::super::problem::Invalid;
 use crate::api::kubernetes::quantity::Quantity;
@@ -17,7 +17,7 @@ use crate::xds::message::values::uint32;
 const NAME: &str = "envoy.filters.http.buffer";
 
 pub(super) fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
-    // Envoy wants a limit here although every route overrides it: the first route's.
+    // Envoy requires a limit here although every route overrides it, so use the first route's.
     let first = chained.routes.iter().find_map(|route| buffer(route)?.ok());
     Ok(first.map(|buffer| HttpFilter { disabled: true, ..super::filter(NAME, &buffer) }).into_iter().collect())
 }
@@ -29,7 +29,7 @@ pub(super) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     }
 }
 
-/// A limit that Envoy doesn't take.
+/// Checks that the limit is in the range Envoy accepts.
 pub(super) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     buffer(source).transpose().map(drop)
 }

@@ -1,4 +1,4 @@
-//! Responses replaced by others: one filter for each policy, off until a route that the policy is for turns it on.
+//! Response overrides: one filter for each policy, disabled until one of the policy's routes enables it.
 
 use super::super::problem::Invalid;
 use crate::api::backend_traffic_policy::response_override::ResponseOverrideSource;
@@ -43,12 +43,12 @@ use crate::xds::message::pb::wkt::Any;
 use crate::xds::message::values::uint32;
 use crate::xds::route::headers::added_headers;
 
-/// The status of a redirect that doesn't say its own.
+/// The default status of a redirect.
 const FOUND: u32 = 302;
 
 pub(super) fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let all = super::first_by_name(chained.routes.iter().filter_map(|route| overridden(route)), |one| &one.name);
-    // Routes whose responses can't be described are closed.
+    // Routes whose override config can't be built are closed.
     Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
 }
 
@@ -58,7 +58,7 @@ pub(super) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     }
 }
 
-/// What of the responses can't be described to Envoy.
+/// Checks that the filter config of the route's response override can be built.
 pub(super) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     overridden(source).map_or(Ok(()), |one| filter(one).map(drop))
 }
@@ -123,7 +123,7 @@ fn rule(source: &ResponseOverrideRule) -> Result<FieldMatcher, Invalid> {
     })
 }
 
-/// Envoy refuses lists of one.
+/// Joins predicates with `several`. A single one is returned as is, since Envoy rejects lists of one.
 fn list(mut predicates: Vec<Predicate>, several: fn(PredicateList) -> predicate::MatchType) -> Predicate {
     match (predicates.pop(), predicates.is_empty()) {
         (Some(only), true) => only,
@@ -159,7 +159,7 @@ fn status(source: &StatusCodeMatch) -> Predicate {
     matches(code, MatchPattern::Exact(value.unwrap_or_default().to_string()))
 }
 
-/// `response.code >= start && response.code <= end`; the numbers count parts as a parser does.
+/// `response.code >= start && response.code <= end`; node IDs are numbered as a CEL parser would.
 fn status_within(range: &StatusCodeRange) -> CelMatcher {
     let expression = |id, kind| Expr { id, expr_kind: Some(kind) };
     let call = |id, function: &str, args| {

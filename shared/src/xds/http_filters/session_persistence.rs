@@ -1,4 +1,4 @@
-//! How clients stay with their endpoint. The filter is off; each route that wants it brings its own options.
+//! Session persistence. The filter is disabled by default; each route that uses it sets its own options.
 
 use super::super::problem::Invalid;
 use crate::ir::listener::http::HttpListener;
@@ -21,7 +21,7 @@ use envoy_types::pb::envoy::r#type::http::v3::Cookie;
 const NAME: &str = "envoy.filters.http.stateful_session";
 
 pub(super) fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
-    // Envoy wants options here although every route overrides them: the first route's do.
+    // Envoy requires options here although every route overrides them, so use the first route's.
     let first = chained.routes.iter().find_map(|route| session(route));
     Ok(first
         .map(|session| HttpFilter {
@@ -60,7 +60,7 @@ fn session(source: &HttpRoute) -> Option<StatefulSession> {
     Some(StatefulSession { session_state: Some(state), ..StatefulSession::default() })
 }
 
-/// The cookie is for the paths that the route matches; of an expression, for what stands before its first star (GEP-1619).
+/// The cookie's path is the route's path match; for a regex, the segments before the first one with a `*` (GEP-1619).
 fn cookie_path(path: Option<&StringMatch>) -> String {
     let Some(path) = path else { return "/".to_owned() };
     if let Some(plain) = path.exact.as_ref().or(path.prefix.as_ref()) {

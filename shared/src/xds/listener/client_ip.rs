@@ -1,4 +1,4 @@
-//! How a listener finds a client's address.
+//! Client IP detection.
 
 use crate::api::client_traffic_policy::requests::{
     ClientIpDetectionSettings, CustomHeaderExtensionSettings, XForwardedForSettings,
@@ -11,7 +11,7 @@ use crate::xds::message::pb::types::{HttpStatus, StatusCode};
 use crate::xds::message::values::{boolean, extension, uint32};
 use crate::xds::problem::Invalid;
 
-/// The extensions that find the address; none means the connection's is taken.
+/// The original IP detection extensions. If there are none, the connection's address is used.
 pub(super) fn original_ip_detection(
     source: Option<&ClientIpDetectionSettings>,
 ) -> Result<Vec<TypedExtensionConfig>, Invalid> {
@@ -29,12 +29,12 @@ pub(super) fn original_ip_detection(
         return Ok(vec![extension("envoy.extensions.http.original_ip_detection.custom_header", &config)]);
     }
     let Some(xff) = x_forwarded_for else { return Ok(Vec::new()) };
-    // Without a word on whom to trust, nobody is: the connection's address counts.
+    // Without trusted hops or CIDRs, no proxy is trusted and the connection's address is used.
     let config = xff_config(xff)?;
     Ok(config.map(|config| extension("envoy.extensions.http.original_ip_detection.xff", &config)).into_iter().collect())
 }
 
-/// Whether the client's address is left out of `x-forwarded-for`, where no extension says it.
+/// Whether to skip appending the client's address to `x-forwarded-for`, when no XFF extension carries that setting.
 pub(super) fn keeps_forwarded_for(source: Option<&ClientIpDetectionSettings>) -> bool {
     let forwarded = source.and_then(|source| source.x_forwarded_for.as_ref());
     forwarded.is_some_and(|it| {

@@ -15,12 +15,12 @@ use crate::xds::tls::downstream::{alpn, downstream_socket, quic_socket};
 /// The name of the connection manager's filter.
 const CONNECTION_MANAGER: &str = "envoy.filters.network.http_connection_manager";
 
-/// Adds the chain of an HTTP listener: a chain of its own with TLS, else the default chain, which listeners without TLS
-/// on one port share, since nothing tells their connections apart.
+/// Adds the filter chain of an HTTP listener. A TLS listener gets its own chain; plaintext listeners on one port share
+/// the default chain, since their connections can't be distinguished.
 pub(super) fn add_http_chain(listener: &mut Listener, source: &HcmSource<'_>, quic: bool) -> Result<(), Invalid> {
     let http = source.listener;
     let manager = connection_manager(source, quic)?;
-    // It comes before what a TCP connection carries; Envoy refuses a listener for QUIC that waits for one.
+    // The PROXY header precedes a TCP connection's data; Envoy rejects a QUIC listener that expects one.
     if !quic {
         expect_proxy_protocol(listener, http.proxy_protocol.as_ref());
     }

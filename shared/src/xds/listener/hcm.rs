@@ -28,12 +28,12 @@ use crate::xds::problem::Invalid;
 use crate::xds::telemetry::access_log::{Place, access_logs};
 use crate::xds::telemetry::tracing::listener_tracing;
 
-/// The connection manager; for QUIC it speaks HTTP/3 alone.
+/// The connection manager; for QUIC, HTTP/3 only.
 pub(super) fn connection_manager(source: &HcmSource<'_>, quic: bool) -> Result<HttpConnectionManager, Invalid> {
     let listener = source.listener;
     let headers = listener.headers.as_ref();
     let detection = original_ip_detection(listener.client_ip_detection.as_ref())?;
-    // Where no place is found for an address, the client must not name one itself.
+    // Strip geolocation headers from requests, or a client could spoof them when its address isn't in the database.
     let routes = source.listeners.iter().flat_map(|chained| &chained.routes).copied();
     let location_headers = if source.options.strict { geo_ip::headers(routes) } else { Vec::new() };
     let mut manager = HttpConnectionManager {
@@ -47,7 +47,7 @@ pub(super) fn connection_manager(source: &HcmSource<'_>, quic: bool) -> Result<H
         })),
         http_protocol_options: listener_http1(listener.http1.as_ref()),
         http2_protocol_options: Some(listener_http2(listener.http2.as_ref())),
-        // Envoy doesn't introduce itself.
+        // Don't set `server: envoy`.
         server_header_transformation: http_connection_manager::ServerHeaderTransformation::PassThrough.into(),
         use_remote_address: Some(boolean(detection.is_empty())),
         skip_xff_append: keeps_forwarded_for(listener.client_ip_detection.as_ref()),
@@ -75,7 +75,7 @@ pub(super) fn connection_manager(source: &HcmSource<'_>, quic: bool) -> Result<H
     Ok(manager)
 }
 
-/// What the listener's statistics begin with.
+/// The prefix of the listener's statistics.
 pub(in crate::xds) fn stat_prefix(listener: &HttpListener, options: &Options) -> String {
     let scheme = if listener.tls.is_some() { "https" } else { "http" };
     let port = if options.name_scheme_v2 { listener.core.external_port } else { listener.core.port };
@@ -104,7 +104,7 @@ fn underscores(headers: Option<&HeaderSettings>) -> http_protocol_options::Heade
     }
 }
 
-/// What becomes of `x-forwarded-client-cert`, and what of the certificate goes into it where Envoy writes it.
+/// Sets how `x-forwarded-client-cert` is handled, and which certificate details Envoy writes into it.
 fn forward_client_certificate(manager: &mut HttpConnectionManager, headers: Option<&HeaderSettings>) {
     let Some(source) = headers.and_then(|headers| headers.x_forwarded_client_cert.as_ref()) else { return };
     let mode = match source.mode {

@@ -1,4 +1,4 @@
-//! Headers changed for a whole listener: before routing, and on the way back.
+//! Listener-wide header mutations: on requests before routing, and on responses.
 
 use crate::ir::listener::client_settings::HeaderSettings;
 use crate::ir::route::header::AddHeader;
@@ -14,7 +14,7 @@ use crate::xds::message::values::extension;
 use crate::xds::problem::Invalid;
 use crate::xds::route::headers::added_headers;
 
-/// Changes of request headers before a route is chosen; those of `ours` are nobody's to send.
+/// Request header mutations before routing. The internal headers in `ours` are removed, so that clients can't set them.
 pub(super) fn early_mutations(
     headers: Option<&HeaderSettings>,
     ours: &[&str],

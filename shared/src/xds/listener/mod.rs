@@ -1,4 +1,4 @@
-//! Sockets that Envoy listens on. Listeners of the IR that share a port share one of these.
+//! Envoy listeners. IR listeners on the same port share one.
 
 pub(super) mod client_ip;
 pub(super) mod filter_chain;
@@ -33,7 +33,7 @@ const BUFFER_LIMIT: u32 = 32 * 1024;
 const ACCEPT_PER_EVENT: u32 = 1;
 const TLS_INSPECTOR: &str = "envoy.filters.listener.tls_inspector";
 
-/// A TCP socket without filters.
+/// A TCP listener without filters.
 pub(super) fn tcp_listener(
     core: &CoreListenerDetails,
     keepalive: Option<&TcpKeepalive>,
@@ -63,7 +63,7 @@ pub(super) fn tcp_listener(
     })
 }
 
-/// A UDP socket for HTTP/3, beside the TCP one of the same port.
+/// A UDP listener for HTTP/3, on the same port as the TCP one.
 pub(super) fn quic_listener(
     core: &CoreListenerDetails,
     access_log: Option<&AccessLog>,
@@ -89,7 +89,8 @@ pub(super) fn quic_listener(
     })
 }
 
-/// By port under the newer scheme; by the first IR listener otherwise, which drains when that one goes away.
+/// The Envoy listener's name: by port with `XDSNameSchemeV2`, otherwise that of the first IR listener, so that it
+/// drains when that listener is removed.
 pub(super) fn listener_name(core: &CoreListenerDetails, protocol: Protocol, options: &Options) -> String {
     if !options.name_scheme_v2 {
         return core.name.clone();
@@ -116,7 +117,7 @@ pub(super) fn port_of(listener: &Listener) -> u32 {
     }
 }
 
-/// Adds `chain` for connections that ask for these server names; for all of them when the first is `*`.
+/// Adds `chain`, matching these SNI names; it matches all connections if the first name is `*`.
 pub(super) fn add_chain_for_names(
     listener: &mut Listener,
     mut chain: FilterChain,
@@ -128,7 +129,7 @@ pub(super) fn add_chain_for_names(
         chain.filter_chain_match =
             Some(FilterChainMatch { server_names: names.to_vec(), ..FilterChainMatch::default() });
     }
-    // QUIC knows the server name by itself.
+    // QUIC gets the SNI without the TLS inspector.
     let quic = listener.udp_listener_config.is_some();
     if !fingerprints.is_empty() || (named && !quic) {
         inspect_tls(listener, fingerprints);
@@ -136,7 +137,7 @@ pub(super) fn add_chain_for_names(
     listener.filter_chains.push(chain);
 }
 
-/// Makes `listener` look at the client's hello, once.
+/// Adds the TLS inspector to `listener`, unless it has one.
 pub(super) fn inspect_tls(listener: &mut Listener, fingerprints: &[TlsFingerprintType]) {
     if listener.listener_filters.iter().any(|filter| filter.name == TLS_INSPECTOR) {
         return;
@@ -154,7 +155,7 @@ pub(super) fn inspect_tls(listener: &mut Listener, fingerprints: &[TlsFingerprin
     });
 }
 
-/// Linux's socket options, whatever system the agent runs on.
+/// Keepalive socket options, with Linux's constants regardless of the system the agent runs on.
 fn keepalive_options(source: &TcpKeepalive) -> Vec<SocketOption> {
     const SOL_SOCKET: i64 = 1;
     const SO_KEEPALIVE: i64 = 9;

@@ -1,4 +1,4 @@
-//! Network filters of a filter chain: how one is written, and the limit of connections, which is one.
+//! Network filters: a constructor, and the connection limit filter.
 
 use prost::{Message, Name};
 
@@ -14,7 +14,7 @@ pub(super) fn network_filter<M: Message + Name>(name: &str, config: &M) -> Filte
     Filter { name: name.to_owned(), config_type: Some(filter::ConfigType::TypedConfig(pack(config))) }
 }
 
-/// How many connections a filter chain takes at once, where there is a limit.
+/// The connection limit filter of a chain, if a limit is set.
 pub(super) fn connection_limit(stat_prefix: &str, connection: Option<&ClientConnection>) -> Option<Filter> {
     let limit = connection?.limit.as_ref()?;
     let value = limit.value?;

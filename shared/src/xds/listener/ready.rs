@@ -15,13 +15,12 @@ use crate::xds::options::Options;
 use crate::xds::problem::Invalid;
 
 const ROUTE: &str = "ready_route";
-/// What the probes of the infrastructure ask for.
+/// The path that readiness probes request.
 const PATH: &str = "/ready";
 
-/// The whole listener: the health check filter answers, the route behind it is never reached.
+/// The readiness listener. The health check filter responds, so the route is never reached.
 ///
-/// Fleets that share a host each get a port of their own from the system: with one for all, the Envoy that is asked would
-/// not be the one that answers.
+/// Fleets that share a host each get an ephemeral port: on a shared port, a probe could be answered by the wrong Envoy.
 pub(in crate::xds) fn ready_listener(source: &ReadyListener, options: &Options) -> Result<Listener, Invalid> {
     let ReadyListener { ip_family, address, port, path: _ } = source;
     let unreachable = Route {

@@ -44,12 +44,13 @@ impl<'a> Port<'a> {
         self.http.iter().any(|listener| listener.http3.is_some())
     }
 
-    /// The listeners without TLS, whose connections nothing tells apart: they share one connection manager.
+    /// The plaintext listeners. Their connections can't be distinguished, so they share one connection manager.
     fn plain(&self) -> impl Iterator<Item = &'a HttpListener> {
         self.http.iter().copied().filter(|listener| listener.tls.is_none())
     }
 
-    /// The route configuration of `listener`: its own with TLS, else the one of the first listener it shares with.
+    /// The route configuration name of `listener`: its own with TLS, otherwise that of the port's first plaintext
+    /// listener.
     pub(in crate::xds) fn route_config(&self, listener: &HttpListener, options: &Options) -> String {
         let named_after = match (&listener.tls, self.plain().next()) {
             (None, Some(first)) => first,
@@ -59,7 +60,8 @@ impl<'a> Port<'a> {
     }
 }
 
-/// Makes the listeners of one port. `concerning` gives those routes of an HTTP listener that its chain depends on.
+/// Builds the Envoy listeners of one port. `concerning` returns the routes of an HTTP listener that its filter chain
+/// depends on.
 pub(in crate::xds) fn sockets<'a>(
     port: &Port<'a>,
     ir: &'a Xds,
@@ -109,7 +111,7 @@ pub(in crate::xds) fn sockets<'a>(
         health_check_log: ir.health_check_log.as_ref(),
         strict: options.strict,
     };
-    // Those without routes last: whether they need a chain depends on all others.
+    // Listeners without routes come last: whether they need a chain depends on all the others.
     let (idle, serving): (Vec<&TcpListener>, Vec<_>) = port.tcp.iter().partition(|listener| listener.routes.is_empty());
     for listener in serving.into_iter().chain(idle) {
         add_tcp_chains(&mut tcp, listener, &context, problems);
@@ -124,7 +126,8 @@ pub(in crate::xds) fn sockets<'a>(
     resources.into_contributions()
 }
 
-/// The sockets of a port without chains, with the options of the first listener; or whose listener can't be one, and why.
+/// A port's TCP and QUIC listeners, without chains and with the first IR listener's options. The error includes that
+/// listener's name.
 fn open<'a>(port: &Port<'a>, ir: &Xds, options: &Options) -> Result<(Listener, Option<Listener>), (&'a str, Invalid)> {
     let access_log = ir.access_log.as_ref();
     if let Some(first) = port.http.first() {

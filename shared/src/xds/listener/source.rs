@@ -7,12 +7,12 @@ use crate::ir::telemetry::access_log::AccessLog;
 use crate::ir::telemetry::tracing::Tracing;
 use crate::xds::options::Options;
 
-/// All a connection manager is made from.
+/// All inputs for building a connection manager.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::xds) struct HcmSource<'a> {
     /// The listener it is made for.
     pub(in crate::xds) listener: &'a HttpListener,
-    /// Every listener whose requests come this way, `listener` first.
+    /// Every listener that shares the connection manager, `listener` first.
     pub(in crate::xds) listeners: &'a [ChainListener<'a>],
     /// The name of its route configuration.
     pub(in crate::xds) route_config: &'a str,
@@ -22,8 +22,8 @@ pub(in crate::xds) struct HcmSource<'a> {
     pub(in crate::xds) options: &'a Options,
 }
 
-/// A listener of a filter chain, with those of its routes that need HTTP filters. Listeners without TLS on one port share
-/// their chain, since nothing tells their connections apart.
+/// A listener of a filter chain, with its routes that need HTTP filters. Plaintext listeners on one port share a chain,
+/// since their connections can't be distinguished.
 #[derive(Clone, Debug)]
 pub(in crate::xds) struct ChainListener<'a> {
     pub(in crate::xds) listener: &'a HttpListener,

@@ -34,13 +34,13 @@ use crate::xds::telemetry::access_log::{Place, access_logs};
 use crate::xds::tls::downstream::{alpn, downstream_socket};
 use crate::xds::tls::{sds, secrets};
 
-/// The port behind a server name: it carries none, and TLS is what names travel in.
+/// The upstream port for SNI-based dynamic forwarding: SNI carries no port, so the default for TLS is used.
 const PASSTHROUGH_PORT: u32 = 443;
 /// Server names that mean the proxy itself.
 const LOOPBACK_NAMES: &str =
     r"(?i)^(localhost|localhost\.localdomain|ip6-localhost|ip6-loopback|127\.0\.0\.1|::1|\[::1\])\.?$";
 
-/// What TCP listeners take from the fleet.
+/// The fleet-wide settings that TCP listeners need.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::xds) struct TcpContext<'a> {
     pub(in crate::xds) access_log: Option<&'a AccessLog>,
@@ -49,9 +49,9 @@ pub(in crate::xds) struct TcpContext<'a> {
     pub(in crate::xds) strict: bool,
 }
 
-/// Adds the chains of `source` to the socket it shares. Envoy refuses a listener without chains, so one without routes
-/// gets a chain to a cluster without endpoints. It refuses two chains for the same connections, too, so there is none where
-/// another one takes every connection.
+/// Adds the filter chains of `source` to the shared Envoy listener. Envoy rejects a listener without chains, so a
+/// listener without routes gets a chain to an empty cluster. Envoy also rejects two chains with the same match, so that
+/// chain is left out if there already is a catch-all one.
 pub(super) fn add_tcp_chains(
     listener: &mut Listener,
     source: &TcpListener,
@@ -117,7 +117,7 @@ fn cluster_source<'a>(
     destination: &'a RouteDestination,
     context: &TcpContext<'a>,
 ) -> ClusterSource<'a> {
-    // `preconnect` repeats what `backend_connection` says.
+    // `preconnect` duplicates `backend_connection.preconnect`.
     let TcpRoute {
         name: _,
         stat_name: _,
@@ -228,7 +228,8 @@ fn hash_policy_of(balancer: Option<&LoadBalancer>) -> Vec<HashPolicy> {
     by_source.then_some(policy).into_iter().collect()
 }
 
-/// Resolves the server name. It shares the cache of the route's cluster, whose IP family TCP routes leave open.
+/// The filter that resolves the SNI. It shares the DNS cache of the route's cluster, which has no IP family for TCP
+/// routes.
 fn resolve_server_name(route: &TcpRoute, strict: bool) -> Filter {
     network_filter(
         "envoy.filters.network.sni_dynamic_forward_proxy",

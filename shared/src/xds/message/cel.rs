@@ -14,7 +14,7 @@ use super::pb::cel::{Constant, Expr as EnvoyExpr, ParsedExpr, SourceInfo};
 use super::pb::cncf::r#type::v3::CelExpression;
 use super::pb::wkt::NullValue;
 
-/// The matcher that holds an expression against what it is given; `envoy-types` leaves it out.
+/// The `CelMatcher` message, which `envoy-types` lacks.
 #[derive(Clone, PartialEq, Message)]
 pub(in crate::xds) struct CelMatcher {
     /// The expression.
@@ -31,7 +31,7 @@ impl Name for CelMatcher {
     }
 }
 
-/// Gives such a matcher the attributes of a request and its response; left out as well.
+/// The matcher input with request and response attributes; also missing from `envoy-types`.
 #[derive(Clone, PartialEq, Message)]
 pub(in crate::xds) struct HttpAttributesCelMatchInput {}
 
@@ -47,15 +47,15 @@ impl Name for HttpAttributesCelMatchInput {
 /// The matcher for `expression`.
 ///
 /// # Errors
-/// Why it isn't an expression that Envoy's matchers take, in words.
+/// A message that explains why Envoy's matchers don't accept the expression.
 pub(in crate::xds) fn cel_matcher(expression: &str) -> Result<CelMatcher, String> {
-    // An IR from a file wasn't judged by anybody, and what follows goes as deep as the expression does.
+    // An IR read from a file hasn't been validated, and the code below recurses as deep as the expression is nested.
     crate::values::cel::check(expression)?;
     let cel_expr_parsed = Some(parsed(expression)?);
     Ok(CelMatcher { expr_match: Some(CelExpression { cel_expr_parsed, ..CelExpression::default() }) })
 }
 
-/// The parsed form of `expression`, with the place of each part, as the parser of Envoy Gateway gives it.
+/// Parses `expression`, with the source position of each node, as Envoy Gateway's parser does.
 fn parsed(expression: &str) -> Result<ParsedExpr, String> {
     let tree = PrattParser::new().parse(expression).map_err(|faults| faults.to_string())?;
     let mut places = Places::new(expression);
@@ -87,7 +87,7 @@ fn number(value: usize) -> i32 {
     i32::try_from(value).unwrap_or(i32::MAX)
 }
 
-/// Takes the tree apart in the order of the text, and so finds the token that each part stands for.
+/// Walks the syntax tree in source order to find the token of each node.
 struct Places {
     /// Kinds of tokens and where they begin, in characters; the next one last.
     tokens: Vec<(TokenKind, i32)>,
@@ -113,7 +113,7 @@ impl Places {
         Self { tokens, found: HashMap::new() }
     }
 
-    /// Notes that the part `id` stands where the next token of this kind does.
+    /// Records the position of the next token of this kind as that of the node `id`.
     fn stands_at(&mut self, id: u64, is: impl Fn(TokenKind) -> bool) -> i64 {
         let id = id.cast_signed();
         while let Some((kind, place)) = self.tokens.pop() {
@@ -176,7 +176,7 @@ impl Places {
         trees.iter().map(|tree| self.expression(tree)).collect()
     }
 
-    /// A call stands where its operator does, or the bracket before its values.
+    /// A call's position is that of its operator, or of the parenthesis before its arguments.
     fn call(&mut self, id: u64, call: &CallExpr) -> Result<(i64, Call), String> {
         let CallExpr { func_name, target, args } = call;
         let function = func_name.clone();
@@ -195,7 +195,7 @@ impl Places {
             let id = self.stands_at(id, |kind| kind == TokenKind::TokLeftParen);
             return Ok((id, Call { target: None, function, args: self.all(args)? }));
         }
-        // What has one value stands before it, all else behind its first.
+        // A unary operator precedes its operand; all others follow their first operand.
         let (before, behind) = args.split_at(usize::from(args.len() > 1));
         let mut args = self.all(before)?;
         let id = self.stands_at(id, |kind| kind.as_str() == operator);

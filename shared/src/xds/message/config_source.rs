@@ -3,12 +3,12 @@
 use super::pb::core::{AggregatedConfigSource, ApiVersion, ConfigSource, config_source::ConfigSourceSpecifier};
 use super::values::seconds;
 
-/// The stream the resource that refers came by, waited for without limit.
+/// The ADS config source, without an initial fetch timeout.
 pub(in crate::xds) fn ads() -> ConfigSource {
     ConfigSource { initial_fetch_timeout: Some(seconds(0)), ..ads_with_default_wait() }
 }
 
-/// The stream the resource that refers came by, with Envoy's own limit on the wait.
+/// The ADS config source, with Envoy's default initial fetch timeout.
 pub(in crate::xds) fn ads_with_default_wait() -> ConfigSource {
     ConfigSource {
         resource_api_version: ApiVersion::V3.into(),

@@ -26,7 +26,7 @@ pub fn encode<M: Message + Name>(message: &M) -> Vec<u8> {
     bytes
 }
 
-/// The same for a message whose type is known only now.
+/// Like `encode`, for a message whose type is only known at run time.
 #[must_use]
 pub fn encode_dynamic(message: &DynamicMessage) -> Vec<u8> {
     let mut bytes = message.encode_to_vec();
@@ -50,13 +50,13 @@ pub fn put_field(buffer: &mut Vec<u8>, tag: u32, content: &[u8]) {
     buffer.extend_from_slice(content);
 }
 
-/// Adds the head of a length-delimited field whose content of `len` bytes the caller adds next.
+/// Adds the tag and length of a length-delimited field; the caller then adds `len` bytes of content.
 pub fn put_field_head(buffer: &mut Vec<u8>, tag: u32, len: usize) {
     encode_key(tag, WireType::LengthDelimited, buffer);
     encode_varint(len as u64, buffer);
 }
 
-/// Adds a length-delimited field with what `content` adds.
+/// Adds a length-delimited field whose content is written by `content`.
 pub(super) fn put_message(buffer: &mut Vec<u8>, tag: u32, content: impl FnOnce(&mut Vec<u8>)) {
     // Most lengths take one byte.
     put_field_head(buffer, tag, 0);
@@ -72,7 +72,7 @@ pub(super) fn put_message(buffer: &mut Vec<u8>, tag: u32, content: impl FnOnce(&
     }
 }
 
-/// Puts a length-delimited field into `message`, behind the last one that `comes_before` it.
+/// Inserts a length-delimited field into `message`, after the last field whose number satisfies `comes_before`.
 pub fn insert_field(message: &mut Vec<u8>, tag: u32, content: &[u8], comes_before: impl Fn(u32) -> bool) {
     let at = fields(message).filter(|field| comes_before(field.number)).last().map_or(0, |field| field.whole.end);
     let len = field_len(tag, content.len());
@@ -92,7 +92,7 @@ pub fn field_len(tag: u32, len: usize) -> usize {
 /// Puts the map entries inside one encoded message in order. Bytes that don't parse are left as they are.
 fn sort_maps(bytes: &mut [u8], shape: usize) {
     let Some((_, fields)) = SHAPES.get(shape) else { return };
-    // The entries of a map stand one after the other.
+    // The entries of a map are contiguous.
     let mut run = 0..0;
     let mut run_number = 0;
     let mut position = 0;
@@ -171,7 +171,7 @@ pub(in crate::xds) fn fields(message: &[u8]) -> impl Iterator<Item = Found> {
     })
 }
 
-/// The field that begins at `start`, if the bytes make sense.
+/// The field that begins at `start`, if it parses.
 fn next_field(bytes: &[u8], start: usize) -> Option<Found> {
     let (key, after_key) = varint(bytes, start)?;
     let number = u32::try_from(key >> 3).ok()?;

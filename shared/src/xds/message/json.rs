@@ -23,7 +23,7 @@ static POOL: OnceLock<Result<DescriptorPool, String>> = OnceLock::new();
 /// Why a resource could not be turned into JSON or back.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JsonError {
-    /// What went wrong, in words.
+    /// A human-readable message.
     pub message: String,
 }
 
@@ -35,7 +35,7 @@ impl fmt::Display for JsonError {
 
 impl std::error::Error for JsonError {}
 
-/// How fields are called in JSON; both can be read.
+/// The style of field names in JSON output; both styles are accepted as input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Naming {
     /// As proto3 JSON has them: `routeConfigName`.
@@ -52,7 +52,7 @@ pub fn to_json(kind: ResourceType, resource: &Resource) -> Result<Value, JsonErr
     to_named_json(kind, resource, Naming::Json)
 }
 
-/// The same with these names.
+/// Like `to_json`, with the given style of field names.
 ///
 /// # Errors
 /// As for [`to_json`].
@@ -64,7 +64,8 @@ pub fn to_named_json(kind: ResourceType, resource: &Resource, naming: Naming) ->
     message_json(&message, naming).map_err(|reason| error(&reason))
 }
 
-/// A message as JSON. The library does all of it but `Any`: it refuses an empty one, which Envoy takes for "as it is".
+/// A message as JSON. The library alone isn't enough because of `Any`: it rejects an empty one, which to Envoy means
+/// "no override".
 fn message_json(message: &DynamicMessage, naming: Naming) -> Result<Value, String> {
     let descriptor = message.descriptor();
     let name = descriptor.full_name();
@@ -84,7 +85,7 @@ fn message_json(message: &DynamicMessage, naming: Naming) -> Result<Value, Strin
     Ok(Value::Object(object))
 }
 
-/// What is packed, with its type.
+/// The contents of an `Any` as JSON, with `@type`.
 fn any_json(message: &DynamicMessage, naming: Naming) -> Result<Value, String> {
     let Some((type_url, inner)) = unpacked(message)? else { return Ok(Value::Object(Map::new())) };
     let is_known = inner.descriptor().full_name().starts_with("google.protobuf.");
@@ -114,10 +115,10 @@ fn unpacked(any: &DynamicMessage) -> Result<Option<(String, DynamicMessage)>, St
     Ok(Some((type_url, inner)))
 }
 
-/// The type of what stands for an empty `Any` while JSON is read: the library refuses that, too.
+/// A placeholder type URL for an empty `Any` while JSON is parsed, since the library rejects an empty one there too.
 const NOTHING: &str = "nothing/envoy.config.route.v3.FilterConfig";
 
-/// Puts [`NOTHING`] in the place of each empty `Any`.
+/// Replaces each empty `Any` with [`NOTHING`].
 fn mark_nothing(json: &mut Value, message: &MessageDescriptor) {
     let Value::Object(fields) = json else { return };
     if message.full_name() != "google.protobuf.Any" {
@@ -152,7 +153,7 @@ fn mark_in_fields(fields: &mut Map<String, Value>, message: &MessageDescriptor) 
     }
 }
 
-/// Packs everything inside `message` anew, so that equal messages have equal bytes.
+/// Re-encodes every `Any` inside `message`, so that equal messages have equal bytes.
 fn settle(message: &mut DynamicMessage) -> Result<(), String> {
     if message.descriptor().full_name() == "google.protobuf.Any" {
         if let Some((type_url, mut inner)) = unpacked(message)? {
@@ -241,7 +242,7 @@ fn key_text(key: &MapKey) -> String {
     }
 }
 
-/// The resource that `json` describes, under the name it gives itself.
+/// Parses a resource from `json`, which also supplies its name.
 ///
 /// # Errors
 /// When the JSON has unknown fields, wrong types or no name.
@@ -260,10 +261,10 @@ pub fn from_json(kind: ResourceType, json: &Value) -> Result<Resource, JsonError
     Ok(Resource::new(name, encode_dynamic(&message)))
 }
 
-/// An encoded message of this type as we encode it, whoever did.
+/// Re-encodes a message of this type in our deterministic encoding.
 ///
 /// # Errors
-/// When the bytes are no such message, or hold an `Any` of a type Envoy doesn't have.
+/// When the bytes aren't such a message, or hold an `Any` of a type Envoy doesn't have.
 pub(in crate::xds) fn settled(message: &str, encoded: &[u8]) -> Result<Vec<u8>, JsonError> {
     let error = |reason: &dyn fmt::Display| JsonError { message: format!("it isn't what it should be: {reason}") };
     let mut message = DynamicMessage::decode(message_descriptor(message)?, encoded).map_err(|reason| error(&reason))?;
@@ -271,7 +272,7 @@ pub(in crate::xds) fn settled(message: &str, encoded: &[u8]) -> Result<Vec<u8>, 
     Ok(encode_dynamic(&message))
 }
 
-/// The message behind a resource type.
+/// The message descriptor of a resource type.
 fn descriptor(kind: ResourceType) -> Result<MessageDescriptor, JsonError> {
     message_descriptor(kind.type_url().rsplit('/').next().unwrap_or_default())
 }

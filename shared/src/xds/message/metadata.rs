@@ -1,12 +1,12 @@
-//! Which Kubernetes object a piece of Envoy's configuration was made from, in Envoy's metadata.
+//! Envoy metadata that names the Kubernetes object a piece of configuration was made from.
 //!
-//! It is written straight into the encoded message. Every route, cluster and locality has it, and as `Struct`s within each other it
-//! would be a third of what they cost.
+//! It is written straight into the encoded message. Every route, cluster and locality has it, and as nested `Struct`s
+//! it would be a third of their cost.
 
 use super::encode::{insert_field, put_field, put_message, sort_entries};
 use crate::ir::metadata::{PolicyMetadata, ResourceMetadata};
 
-/// The metadata namespace, and its keys, are read by people's access logs and extensions.
+/// The metadata namespace. Users' access logs and extensions depend on it and on its keys.
 pub(in crate::xds) const NAMESPACE: &str = "envoy-gateway";
 
 /// The field number of `Metadata.filter_metadata`, `Struct.fields` and `ListValue.values`.
@@ -21,7 +21,7 @@ const LIST: u32 = 6;
 /// The field number of `Route.direct_response`. It is written where the first field of its `oneof` would be: before the metadata.
 const DIRECT_RESPONSE: u32 = 7;
 
-/// A message that has metadata, as the number of that field.
+/// The messages that have metadata; the value is the number of their metadata field.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::xds) enum Holder {
     Route = 4,
@@ -30,7 +30,7 @@ pub(in crate::xds) enum Holder {
     Cluster = 25,
 }
 
-/// An encoded `message` with the metadata of something made from `source`.
+/// Adds metadata that refers to `source` to an encoded `message`.
 pub(in crate::xds) fn with_metadata(
     mut message: Vec<u8>,
     holder: Holder,

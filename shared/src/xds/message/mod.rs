@@ -1,4 +1,4 @@
-//! Envoy's messages: their types, how they are encoded, and the small ones that many others hold.
+//! Envoy's messages: their types, their encoding, and helpers for small common messages.
 
 pub(super) mod address;
 pub(super) mod cel;

@@ -1,4 +1,4 @@
-//! Conditions of Envoy's matchers, and how they are joined.
+//! Predicates of Envoy's matchers, and their combinators.
 
 use super::encode::pack;
 use super::pb::cncf::core::v3::TypedExtensionConfig;
@@ -9,12 +9,12 @@ use super::pb::cncf::r#type::matcher::v3::{StringMatcher, string_matcher::MatchP
 use super::pb::matcher::HttpRequestHeaderMatchInput;
 use super::pb::wkt::Any;
 
-/// Any of them; nothing of nothing.
+/// The OR of the predicates; `None` if there are none.
 pub(in crate::xds) fn any(predicates: Vec<Predicate>) -> Option<Predicate> {
     several(predicates, |predicate| MatchType::OrMatcher(PredicateList { predicate }))
 }
 
-/// All of them; nothing of nothing.
+/// The AND of the predicates; `None` if there are none.
 pub(in crate::xds) fn all(predicates: Vec<Predicate>) -> Option<Predicate> {
     several(predicates, |predicate| MatchType::AndMatcher(PredicateList { predicate }))
 }

@@ -1,8 +1,8 @@
-//! What Envoy asks of its messages: the rules that its definitions state for each field (`validate.rules`), over which it
-//! refuses a whole resource. Whatever is served is held against them first, so that nobody who makes messages has to think of it.
+//! Envoy's field validation rules (`validate.rules`). Envoy rejects a whole resource over one violation, so everything
+//! is validated here before it is served, and the code that builds messages needn't check them.
 //!
-//! `tests/tests/envoy_descriptors` makes the table from the `envoy-types` package. A line without a blank in front names a
-//! message; each line below it is about a field: number, name, what it holds, rules.
+//! `tests/tests/envoy_descriptors` generates the table from the `envoy-types` package. An unindented line names a
+//! message; each indented line below it describes a field: number, name, type, rules.
 
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
@@ -22,39 +22,39 @@ const ANY: &str = "google.protobuf.Any";
 /// The rules of all messages.
 #[derive(Debug, Default)]
 struct Table {
-    /// Where each message stands in `messages`.
+    /// The index of each message in `messages`.
     places: FxHashMap<&'static str, usize>,
-    /// For each message its lines and, once it was met, its fields by number. Most are never met.
+    /// Each message's lines, and its fields sorted by number, parsed on first use. Most are never used.
     messages: Vec<(&'static str, OnceLock<Box<[Field]>>)>,
 }
 
-/// What is asked of one field.
+/// The rules of one field.
 #[derive(Debug)]
 struct Field {
     number: u32,
     name: &'static str,
-    /// Whether nothing is asked of it where it isn't there.
+    /// Whether the rules are skipped if the field is absent.
     optional: bool,
     is_list: bool,
-    /// Whether anything can be wrong with it that none of its values shows.
+    /// Whether it also needs checks of the field as a whole (presence, count, uniqueness), besides those of each value.
     is_judged_whole: bool,
     holds: Holds,
     rules: Box<[Rule]>,
 }
 
-/// What a field holds; a wrapper (`UInt32Value`) is what it wraps.
+/// The type of a field. A wrapper (`UInt32Value`) counts as the type it wraps.
 #[derive(Clone, Copy, Debug)]
 enum Holds {
     /// Text or bytes.
     Text,
-    /// A number without a sign, a flag or one of an enumeration.
+    /// An unsigned integer, a bool or an enum.
     Whole,
     Signed,
     Double,
     Float,
     /// A duration, as its nanoseconds.
     Duration,
-    /// The message at this place of the table.
+    /// The message at this index in the table.
     Message(usize),
     /// A message of any type.
     Any,
@@ -65,7 +65,7 @@ enum Holds {
 #[derive(Debug)]
 enum Rule {
     Needed,
-    /// One of the fields with these numbers is there.
+    /// One of the fields with these numbers must be set.
     One(Vec<u32>),
     Fewest(usize),
     Most(usize),
@@ -91,14 +91,14 @@ enum Rule {
     NotIn(Vec<&'static str>),
 }
 
-/// A value as it stands on the wire.
+/// A value in wire format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Wire<'w> {
     Number(u64),
     Bytes(&'w [u8]),
 }
 
-/// What Envoy would refuse an encoded message of this type for: the field, and what is wrong with it.
+/// The first rule violation in an encoded message of this type: the field path and what is wrong with it.
 #[must_use]
 pub(in crate::xds) fn fault(message: &str, encoded: &[u8]) -> Option<String> {
     if message == ANY {
@@ -107,7 +107,7 @@ pub(in crate::xds) fn fault(message: &str, encoded: &[u8]) -> Option<String> {
     in_message(TABLE.fields(*TABLE.places.get(message)?)?, encoded)
 }
 
-/// The same for a message inside an `Any`.
+/// Like `fault`, for a message inside an `Any`.
 fn packed(any: &[u8]) -> Option<String> {
     let part = |wanted| match values(any).find(|(number, _)| *number == wanted) {
         Some((_, Wire::Bytes(bytes))) => bytes,
@@ -117,7 +117,7 @@ fn packed(any: &[u8]) -> Option<String> {
     fault(url.rsplit('/').next()?, part(2))
 }
 
-/// The same for a message with these fields. Nearly always nothing is found, so that has to be quick.
+/// Like `fault`, for a message with these fields. Nearly all messages are valid, so that case has to be fast.
 fn in_message(fields: &[Field], encoded: &[u8]) -> Option<String> {
     let mut there = 0_u128;
     for (number, value) in values(encoded) {
@@ -135,13 +135,13 @@ fn in_message(fields: &[Field], encoded: &[u8]) -> Option<String> {
     })
 }
 
-/// The mark of the field at this place.
+/// The presence bit of the field at this index.
 fn mark(place: usize) -> u128 {
     u32::try_from(place).ok().and_then(|place| 1_u128.checked_shl(place)).unwrap_or_default()
 }
 
 impl Field {
-    /// The name of the field, and which of its values this is.
+    /// The field's name, with the index of `value` if it is repeated.
     fn place(&self, encoded: &[u8], value: Wire<'_>) -> String {
         if !self.is_list {
             return self.name.to_owned();
@@ -150,7 +150,7 @@ impl Field {
         format!("{}[{}]", self.name, all.position(|(_, other)| other == value).unwrap_or_default())
     }
 
-    /// What is wrong with how many values there are, or with there being none.
+    /// Checks the field as a whole: its presence, and the number and uniqueness of its values.
     fn as_a_whole(&self, encoded: &[u8], is_there: bool) -> Option<String> {
         let Self { number, name: _, optional, is_list, is_judged_whole: _, holds, rules } = self;
         let all = || values(encoded).filter(|(at, _)| at == number).map(|(_, value)| value);
@@ -172,7 +172,7 @@ impl Field {
 }
 
 impl Holds {
-    /// What a field without presence holds where it isn't written.
+    /// The default value of an absent field without explicit presence.
     const fn nothing(self) -> Option<Wire<'static>> {
         match self {
             Self::Text => Some(Wire::Bytes(&[])),
@@ -281,7 +281,7 @@ fn of_number(rules: &[Rule], value: f64) -> Option<String> {
     })
 }
 
-/// The fields of an encoded message, each with its number. What doesn't make sense ends it.
+/// The fields of an encoded message, each with its number. Stops at malformed input.
 fn values(mut rest: &[u8]) -> impl Iterator<Item = (u32, Wire<'_>)> {
     std::iter::from_fn(move || {
         if rest.is_empty() {
@@ -323,7 +323,7 @@ impl Table {
         table
     }
 
-    /// The fields of the message at this place.
+    /// The fields of the message at this index.
     fn fields(&self, place: usize) -> Option<&[Field]> {
         let (lines, fields) = self.messages.get(place)?;
         Some(fields.get_or_init(|| {
@@ -335,7 +335,7 @@ impl Table {
     }
 }
 
-/// A line about a field; none where nobody here understands it, which a test finds.
+/// Parses a field's line; `None` if it isn't understood, which a test catches.
 fn field(line: &'static str, places: &FxHashMap<&'static str, usize>) -> Option<Field> {
     let mut words = line.splitn(4, ' ');
     let (number, name, holds) = (words.next()?.parse().ok()?, words.next()?, words.next()?);
@@ -353,7 +353,7 @@ fn field(line: &'static str, places: &FxHashMap<&'static str, usize>) -> Option<
             name => places.get(name).map_or(Holds::Free, |place| Holds::Message(*place)),
         },
     };
-    // A pattern may have blanks in it, and comes last.
+    // A pattern may contain spaces, so it comes last.
     let rules = words.next().unwrap_or_default();
     let (rules, pattern) = rules.split_once("pattern=").map_or((rules, None), |(rules, it)| (rules, Some(it)));
     let pattern = pattern.map(|pattern| Some(Rule::Fits(pattern, OnceLock::new())));

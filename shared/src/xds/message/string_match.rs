@@ -4,7 +4,7 @@ use super::pb::matcher;
 use crate::ir::route::string_match::StringMatch;
 use crate::values::RegularExpression;
 
-/// Envoy's matcher for a string; without any comparison it has none.
+/// Envoy's string matcher; it has no pattern if `source` sets no comparison.
 pub(in crate::xds) fn string_matcher(source: &StringMatch) -> matcher::StringMatcher {
     use matcher::string_matcher::MatchPattern;
     let pattern = if let Some(exact) = &source.exact {
@@ -19,7 +19,7 @@ pub(in crate::xds) fn string_matcher(source: &StringMatch) -> matcher::StringMat
     matcher::StringMatcher { match_pattern: pattern, ..matcher::StringMatcher::default() }
 }
 
-/// A matcher for this very string.
+/// An exact matcher for `value`.
 pub(in crate::xds) fn exact(value: &str) -> matcher::StringMatcher {
     matcher::StringMatcher {
         match_pattern: Some(matcher::string_matcher::MatchPattern::Exact(value.to_owned())),
@@ -32,7 +32,7 @@ pub(in crate::xds) fn regex(pattern: &RegularExpression) -> matcher::RegexMatche
     own_regex(pattern.as_str())
 }
 
-/// The same for an expression that is made here, and in which texts of others are quoted.
+/// Like `regex`, for a pattern built here, in which any user input is escaped.
 pub(in crate::xds) fn own_regex(pattern: &str) -> matcher::RegexMatcher {
     matcher::RegexMatcher { regex: pattern.to_owned(), ..matcher::RegexMatcher::default() }
 }

@@ -47,12 +47,12 @@ pub(in crate::xds) fn inline_bytes(bytes: &[u8]) -> core::DataSource {
     }
 }
 
-/// A document as its text; nothing as an empty one.
+/// A JSON document as a string; empty for `None`.
 pub(in crate::xds) fn json_text(document: Option<&serde_json::Value>) -> wkt::StringValue {
     wkt::StringValue { value: document.map(ToString::to_string).unwrap_or_default() }
 }
 
-/// An object; nothing where the document is something else.
+/// A JSON object as a `Struct`; `None` if the document isn't an object.
 pub(in crate::xds) fn json_object(document: &serde_json::Value) -> Option<wkt::Struct> {
     let fields = document.as_object()?.iter().map(|(key, value)| (key.clone(), json_value(value))).collect();
     Some(wkt::Struct { fields })
@@ -72,7 +72,7 @@ fn json_value(document: &serde_json::Value) -> wkt::Value {
     wkt::Value { kind: Some(kind) }
 }
 
-/// A percentage in millionths, cut off as Envoy Gateway does (`FromFloat32`).
+/// A percentage in millionths, truncated as Envoy Gateway does (`FromFloat32`).
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
@@ -85,7 +85,7 @@ pub(in crate::xds) fn millionths(percent: f32) -> types::FractionalPercent {
     }
 }
 
-/// So many hundredths.
+/// A fraction with the denominator 100.
 pub(in crate::xds) fn hundredths(numerator: u32) -> types::FractionalPercent {
     types::FractionalPercent { numerator, denominator: types::fractional_percent::DenominatorType::Hundred.into() }
 }

@@ -1,4 +1,4 @@
-//! Responses that Envoy gives itself.
+//! Direct responses, sent by Envoy itself.
 
 use crate::ir::route::custom_response::CustomResponse;
 use crate::xds::message::pb::core::{SubstitutionFormatString, substitution_format_string};

@@ -20,7 +20,7 @@ pub(in crate::xds) fn added_headers(headers: &[AddHeader]) -> Result<Vec<core::H
     Ok(options)
 }
 
-/// An empty value is kept only where it is wanted, otherwise Envoy would drop the header.
+/// Sets `keep_empty_value` only for a configured empty value, without which Envoy would drop the header.
 fn option(
     name: &str,
     value: &SubstitutionFormat,

@@ -1,4 +1,4 @@
-//! What a request must look like for a route.
+//! Route matches: path, headers, query parameters and cookies.
 
 use super::headers::check_header_name;
 use super::upgrade::connects;
@@ -25,7 +25,7 @@ pub(in crate::xds) fn route_match(source: &HttpRoute) -> Result<route::RouteMatc
     })
 }
 
-/// The path part; no path match stands for every path.
+/// The path specifier; without a path match, every path matches.
 fn path_specifier(source: Option<&StringMatch>) -> Result<route::route_match::PathSpecifier, Invalid> {
     use route::route_match::PathSpecifier;
     let Some(path) = source else { return Ok(PathSpecifier::Prefix("/".to_owned())) };

@@ -1,10 +1,10 @@
-//! Copies of requests to other upstreams.
+//! Request mirroring.
 
 use crate::ir::route::mirror::MirrorPolicy;
 use crate::xds::message::pb::{core::RuntimeFractionalPercent, route::route_action::RequestMirrorPolicy};
 use crate::xds::message::values::{hundredths, millionths};
 
-/// The mirror policies of a route; one of no requests is left out.
+/// The mirror policies of a route; mirrors of 0% are left out.
 pub(in crate::xds) fn mirrors(sources: &[MirrorPolicy]) -> Vec<RequestMirrorPolicy> {
     sources.iter().filter_map(mirror).collect()
 }
@@ -22,7 +22,7 @@ fn mirror(source: &MirrorPolicy) -> Option<RequestMirrorPolicy> {
             default_value: Some(share),
             ..RuntimeFractionalPercent::default()
         }),
-        // Copies go to a cluster of their own, which tells them apart; the host stays as it was.
+        // Mirrored requests already have their own cluster, so the host needs no `-shadow` suffix.
         disable_shadow_host_suffix_append: true,
         ..RequestMirrorPolicy::default()
     })

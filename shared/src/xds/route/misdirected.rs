@@ -1,5 +1,5 @@
-//! Requests that come on a connection for another listener: clients reuse connections of HTTP/2 for every name in a certificate,
-//! and are told to open one of their own (421; Gateway API, GEP-3567).
+//! Misdirected requests, which arrive on another listener's connection. Clients reuse an HTTP/2 connection for every
+//! name in its certificate; a 421 makes them open a new one (Gateway API, GEP-3567).
 
 use std::collections::BTreeSet;
 
@@ -8,10 +8,10 @@ use crate::xds::message::pb::route::{
     DirectResponseAction, Route, RouteMatch, VirtualHost, route, route_match::PathSpecifier,
 };
 
-/// The name of the route that sends them away. Those of objects have slashes.
+/// The name of the route that responds with 421. It can't collide: names of routes made from objects have slashes.
 const NAME: &str = "misdirected";
 
-/// The names that other listeners of the port have, where `listener` shares connections with them.
+/// The hostnames of the port's other TLS listeners, if the certificates of `listener` overlap with theirs.
 pub(in crate::xds) fn names_of_others(listener: &HttpListener, port: &[&HttpListener]) -> Vec<String> {
     if !listener.tls_overlaps {
         return Vec::new();
@@ -21,7 +21,7 @@ pub(in crate::xds) fn names_of_others(listener: &HttpListener, port: &[&HttpList
     names.cloned().collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-/// The virtual host that sends these requests away.
+/// The virtual host that responds with 421 for `domains`.
 pub(in crate::xds) fn host(listener: &HttpListener, domains: Vec<String>) -> VirtualHost {
     let everything =
         RouteMatch { path_specifier: Some(PathSpecifier::Prefix("/".to_owned())), ..RouteMatch::default() };
@@ -39,7 +39,7 @@ pub(in crate::xds) fn host(listener: &HttpListener, domains: Vec<String>) -> Vir
     }
 }
 
-/// Whether this is such a virtual host.
+/// Whether `host` is the virtual host for misdirected requests.
 pub(crate) fn sends_away(host: &VirtualHost) -> bool {
     host.routes.first().is_some_and(|route| route.name == NAME)
 }

@@ -1,4 +1,4 @@
-//! One route of the IR as one of Envoy's.
+//! Translates one IR route to an Envoy route.
 
 pub(super) mod action;
 pub(super) mod direct_response;
@@ -36,8 +36,8 @@ use timeout::{idle_timeout, max_stream_duration, request_timeout};
 use upgrade::upgrades;
 use url_rewrite::rewrite_url;
 
-/// Envoy's route, but for its metadata. `alt_svc` tells clients of HTTP/3, where the port serves it. One that is `closed` answers 500, since it
-/// lacks its protection.
+/// The Envoy route, without its metadata. `alt_svc` advertises HTTP/3 if the port serves it. A `closed` route responds
+/// with 500, since it would be unprotected.
 pub(super) fn envoy_route(
     source: &HttpRoute,
     listener: &HttpListener,
@@ -113,8 +113,8 @@ fn action(source: &HttpRoute, listener: &HttpListener, shared: &SharedClusters) 
     Ok(route::Action::Route(action))
 }
 
-/// Where requests are hashed, the hash chooses among weighted backends too: otherwise a client would keep its endpoint
-/// only within the backend that chance gave it.
+/// With consistent hashing, the hash also chooses among weighted backends. Otherwise a client would only keep its
+/// endpoint within a randomly chosen backend.
 fn stick_to_backend(action: &mut RouteAction) {
     if action.hash_policy.is_empty() {
         return;
@@ -124,7 +124,7 @@ fn stick_to_backend(action: &mut RouteAction) {
     }
 }
 
-/// The header that tells clients of HTTP/3 on this port.
+/// The `alt-svc` header that advertises HTTP/3 on this port.
 pub(super) fn alt_svc(port: u32) -> HeaderValueOption {
     #[expect(deprecated, reason = "the contents are Envoy Gateway's, which people patch")]
     HeaderValueOption {

@@ -1,4 +1,4 @@
-//! When a request is tried again.
+//! Retry policies.
 
 use crate::api::backend::retry::TriggerEnum;
 use crate::ir::route::http::HttpRoute;
@@ -17,7 +17,7 @@ const DEFAULT_RETRIES: u32 = 2;
 /// How often Envoy looks for a host that was not tried yet.
 const HOST_SELECTION_ATTEMPTS: i64 = 5;
 
-/// The retry policy of a route, from the route itself before its traffic policy.
+/// The route's own retry policy, or else that of its traffic policy.
 pub(in crate::xds) fn retry(source: &HttpRoute) -> Result<Option<RetryPolicy>, Invalid> {
     let from_policy = || source.traffic.as_ref().and_then(|traffic| traffic.retry.as_deref());
     source.retry.as_deref().or_else(from_policy).map(policy).transpose()
@@ -67,9 +67,9 @@ fn back_off_of(source: &BackOffPolicy) -> Option<retry_policy::RetryBackOff> {
     })
 }
 
-/// When a filter asks its own service again.
+/// The retry policy for a filter's calls to an external service.
 pub(in crate::xds) fn service_retry(source: &Retry) -> Result<core::RetryPolicy, Invalid> {
-    // Statuses and a time for each attempt are for routes alone.
+    // Status codes and per-try timeouts only apply to routes.
     let Retry { num_retries, num_attempts_per_priority: _, retry_on, per_retry } = source;
     let triggers = retry_on.as_ref().map_or(&[][..], |on| &on.triggers);
     Ok(core::RetryPolicy {
@@ -80,7 +80,7 @@ pub(in crate::xds) fn service_retry(source: &Retry) -> Result<core::RetryPolicy,
     })
 }
 
-/// Envoy wants the first interval here, and that it isn't longer than the longest.
+/// Envoy requires a base interval here, and it must not exceed the maximum.
 fn service_back_off(source: &BackOffPolicy) -> Option<core::BackoffStrategy> {
     let BackOffPolicy { base_interval, max_interval } = source;
     Some(core::BackoffStrategy {
@@ -89,7 +89,7 @@ fn service_back_off(source: &BackOffPolicy) -> Option<core::BackoffStrategy> {
     })
 }
 
-/// The conditions as Envoy reads them, which spells them like the API does.
+/// The `retry_on` string. Envoy spells the conditions like the API does.
 fn conditions(triggers: &[TriggerEnum]) -> Result<String, Invalid> {
     let known = |trigger: &TriggerEnum| match trigger {
         TriggerEnum::Other(name) => Err(Invalid::new(

@@ -7,10 +7,10 @@ use crate::ir::traffic::timeout::HttpTimeout;
 use crate::xds::message::pb::wkt;
 use crate::xds::message::values::{duration, seconds};
 
-/// No stream is cut for idleness before this, so that a request timeout alone decides.
+/// The minimum derived idle timeout, so that only the request timeout takes effect.
 const LEAST_IDLE: Duration = Duration::from_secs(3600);
 
-/// How long a response may take: from the route itself before its traffic policy.
+/// The route's own request timeout, or else that of its traffic policy.
 pub(in crate::xds) fn request_timeout(source: &HttpRoute) -> Option<Duration> {
     source.timeout.or_else(|| http_timeout(source)?.request_timeout)
 }
@@ -20,8 +20,8 @@ pub(in crate::xds) fn max_stream_duration(source: &HttpRoute) -> Option<Duration
     http_timeout(source)?.cluster.max_stream_duration
 }
 
-/// How long a stream may be idle: what the route's policy says; else the listener's own value holds; else it follows the
-/// request timeout, so that Envoy's default of five minutes doesn't cut a longer one.
+/// The stream idle timeout. The route's policy takes precedence, then the listener's value. Otherwise it is derived
+/// from the request timeout, so that Envoy's default of five minutes doesn't cut a longer request short.
 pub(in crate::xds) fn idle_timeout(source: &HttpRoute, listener: &HttpListener) -> Option<wkt::Duration> {
     if let Some(idle) = http_timeout(source).and_then(|timeout| timeout.stream_idle_timeout) {
         return Some(duration(idle));

@@ -10,7 +10,7 @@ use crate::xds::message::pb::route::{RouteAction, route_action::HostRewriteSpeci
 use crate::xds::message::string_match::{own_regex, regex, substitution};
 use crate::xds::message::values::boolean;
 
-/// Adds what `rewrite` says to the action of `source`.
+/// Applies `rewrite` to the action of `source`.
 pub(super) fn rewrite_url(action: &mut RouteAction, source: &HttpRoute, rewrite: &UrlRewrite) {
     let UrlRewrite { path, host, append_x_forwarded_host } = rewrite;
     if let Some(path) = path {
@@ -56,34 +56,34 @@ fn rewrite_host(action: &mut RouteAction, host: &HttpHostModifier, dynamic_resol
     };
 }
 
-/// A path with another prefix.
+/// How a path prefix is replaced.
 pub(super) enum PrefixReplacement {
-    /// What Envoy puts in the place of what the route matched.
+    /// Envoy's `prefix_rewrite`, which replaces the matched prefix.
     Prefix(String),
-    /// A substitution, where Envoy's own way would get the slashes wrong.
+    /// A regex substitution, for cases where `prefix_rewrite` would get the slashes wrong.
     Substitution(RegexMatchAndSubstitute),
 }
 
-/// How the matched prefix is replaced. As the Gateway API has it, a slash at the end counts neither in the prefix nor in
-/// the replacement, and a path keeps one slash between what is new and what is left.
+/// How the matched prefix is replaced. Per the Gateway API, trailing slashes of the prefix and the replacement are
+/// ignored, and one slash is kept between the replacement and the rest of the path.
 pub(super) fn replace_prefix(path_match: Option<&StringMatch>, replacement: &str) -> PrefixReplacement {
     let replacement = replacement.trim_end_matches('/');
     match path_match.and_then(|path| path.prefix.as_deref()) {
-        // What is left begins with a slash already, or is empty (envoyproxy/envoy#26055).
+        // The rest of the path already begins with a slash, or is empty (envoyproxy/envoy#26055).
         Some(prefix) if replacement.is_empty() => PrefixReplacement::Substitution(without_prefix(prefix)),
-        // The only slash of `/` is part of what it matches: it stays, unless it is all there is.
+        // The prefix `/` matches the path's leading slash, which has to stay unless it is the whole path.
         Some("/") => PrefixReplacement::Substitution(substitution(own_regex("^/$|^"), &literally(replacement))),
         _ if replacement.is_empty() => PrefixReplacement::Prefix("/".to_owned()),
         _ => PrefixReplacement::Prefix(replacement.to_owned()),
     }
 }
 
-/// A substitution that takes `prefix` and the slashes after it away.
+/// A substitution that strips `prefix` and the slashes after it.
 fn without_prefix(prefix: &str) -> RegexMatchAndSubstitute {
     substitution(own_regex(&format!(r"^{}\/*", quoted(prefix))), "/")
 }
 
-/// `text` as the replacement of a substitution, where a backslash would mean a part of what was matched.
+/// Escapes `text` for use as a regex replacement, where a backslash would refer to a capture group.
 pub(super) fn literally(text: &str) -> String {
     text.replace('\\', r"\\")
 }

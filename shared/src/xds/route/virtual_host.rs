@@ -18,11 +18,11 @@ const DOMAINS: u32 = 2;
 /// What the virtual hosts of one listener have in common.
 #[derive(Debug)]
 pub(in crate::xds) struct HostFrame {
-    /// What their names begin with.
+    /// The prefix of their names.
     prefix: String,
-    /// Encoded metadata, the end of each host.
+    /// Encoded metadata, appended to each host.
     metadata: Vec<u8>,
-    /// Whether each host counts its requests.
+    /// Whether virtual host statistics are enabled.
     counts: bool,
 }
 

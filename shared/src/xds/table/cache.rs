@@ -38,14 +38,14 @@ pub struct Cache {
     pub(in crate::xds) global: Made,
 }
 
-/// Contributions with the problems of making them.
+/// Contributions, with the problems found while building them.
 #[derive(Clone, Debug, Default)]
 pub(in crate::xds) struct Made {
     pub(in crate::xds) contributions: Box<[Contribution]>,
     pub(in crate::xds) problems: Vec<Problem>,
 }
 
-/// Everything of the IR but HTTP listeners and shared clusters, as it was last.
+/// The previous IR, without HTTP listeners and shared clusters.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(in crate::xds) struct Fleet {
     ready_listener: Option<ReadyListener>,
@@ -60,7 +60,7 @@ pub(in crate::xds) struct Fleet {
 }
 
 impl Fleet {
-    /// What routes depend on, whether `ir` is still the same there.
+    /// Whether the fleet-wide settings that routes depend on are unchanged in `ir`.
     pub(in crate::xds) fn routes_see_the_same(&self, ir: &Xds) -> bool {
         self.metrics == ir.metrics && self.health_check_log == ir.health_check_log
     }
@@ -108,19 +108,19 @@ pub(in crate::xds) struct SharedCluster {
 pub(in crate::xds) struct ListenerState {
     /// The listener without its routes.
     pub(in crate::xds) header: HttpListener,
-    /// Whether its routes tell of HTTP/3.
+    /// Whether its routes advertise HTTP/3.
     pub(in crate::xds) http3: bool,
-    /// The headers that say where clients are, which its routes take away.
+    /// The geolocation headers, which its routes remove from requests.
     pub(in crate::xds) location_headers: Vec<&'static str>,
     /// Secrets of the listener itself.
     pub(in crate::xds) own: Made,
-    /// Its routes, side by side in memory: what is new among the next ones is found without a look at each slot.
+    /// Its routes, contiguous in memory, so that the next run finds the changed ones without visiting each slot.
     pub(in crate::xds) routes: Arc<[Arc<HttpRoute>]>,
     pub(in crate::xds) slots: Vec<Slot>,
-    /// Those of all slots.
+    /// The problems of all slots.
     pub(in crate::xds) problems: Vec<Problem>,
     pub(in crate::xds) hosts: VirtualHosts,
-    /// Names of other listeners, for which requests may come here by mistake.
+    /// Hostnames of other listeners, whose requests may be misdirected here.
     pub(in crate::xds) misdirected: Vec<String>,
     /// The route configuration its virtual hosts are in.
     pub(in crate::xds) route_config: Arc<str>,

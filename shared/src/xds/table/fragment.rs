@@ -1,5 +1,5 @@
-//! What one route of the IR becomes: its encoded Envoy route and the resources it contributes. It is a function of the
-//! route and its [`RouteContext`] alone, which is what lets it be kept.
+//! The translation of one IR route: its encoded Envoy route and the resources it contributes. It depends only on the
+//! route and its [`RouteContext`], so it can be cached.
 
 use std::sync::Arc;
 
@@ -38,14 +38,14 @@ pub(in crate::xds) struct RouteContext<'a> {
     pub(in crate::xds) strict: bool,
     pub(in crate::xds) health_check_log: Option<&'a ProxyHealthCheckLog>,
     pub(in crate::xds) shared: &'a SharedClusters,
-    /// Headers of ours that no backend sees.
+    /// Internal geolocation headers, removed before requests reach a backend.
     pub(in crate::xds) location_headers: &'a [&'static str],
 }
 
-/// What became of one route.
+/// The translation of one route.
 #[derive(Clone, Debug)]
 pub(in crate::xds) struct Fragment {
-    /// The encoded Envoy route; none where the IR's route can't be one. It shares its memory with its virtual host.
+    /// The encoded Envoy route; `None` if the IR route can't be translated. It shares its memory with its virtual host.
     pub(in crate::xds) route: Option<Bytes>,
     /// Its clusters, endpoints and secrets.
     pub(in crate::xds) contributions: Box<[Contribution]>,
@@ -60,7 +60,7 @@ pub(in crate::xds) fn fragment(source: &HttpRoute, context: &RouteContext<'_>) -
     let mut faults = faults(source, context.listener);
     faults.extend(add_services(source, context.strict, &mut resources).err());
     faults.extend(resources.take_refused());
-    // Filters are made for all routes of a listener: one route must not cost the others theirs.
+    // All routes of a listener share its filters, so one invalid route must not break them for the others.
     if faults.is_empty() && concerns_chain(source) {
         faults.extend(refused_filter(source));
     }
@@ -72,7 +72,7 @@ pub(in crate::xds) fn fragment(source: &HttpRoute, context: &RouteContext<'_>) -
         route = closed(source, context);
     }
     let mut unmade = Vec::new();
-    // A route that can't be one sends nothing anywhere: it needs no clusters.
+    // A route that can't be translated sends no traffic, so it needs no clusters.
     if route.is_ok() {
         let mut add = |result: Result<(), Invalid>| unmade.extend(result.err());
         if let Some(destination) = source.destination.as_deref() {
@@ -89,14 +89,14 @@ pub(in crate::xds) fn fragment(source: &HttpRoute, context: &RouteContext<'_>) -
     }
     let known = faults.len();
     faults.extend(resources.take_refused());
-    // Envoy Gateway has a route name clusters that can't be made.
+    // Envoy Gateway lets a route refer to clusters that can't be built; strict mode closes the route.
     if context.strict {
         faults.append(&mut unmade);
     }
     if faults.len() > known && route.is_ok() {
         route = closed(source, context);
     }
-    // A closed route asks no filter for anything.
+    // A closed route needs no filters.
     let concerns_chain = faults.is_empty() && concerns_chain(source);
     let closing = faults.into_iter().map(|fault| closed_problem(&source.name, fault));
     let mut problems: Vec<Problem> = closing.chain(unmade.into_iter().map(|it| it.of(&source.name))).collect();
@@ -116,13 +116,13 @@ fn encoded(source: &HttpRoute, context: &RouteContext<'_>, closed: bool) -> Resu
     Ok(with_metadata(encode(&route), Holder::Route, source.metadata.as_deref()).into_boxed_slice())
 }
 
-/// The closed route, which says little of itself; where even that is too much there is none.
+/// The closed route, which has few fields; an error if Envoy would reject even that.
 fn closed(source: &HttpRoute, context: &RouteContext<'_>) -> Result<Box<[u8]>, Invalid> {
     let route = encoded(source, context, true)?;
     refused(&route).map_or(Ok(route), Err)
 }
 
-/// What Envoy would refuse an encoded route for.
+/// Why Envoy would reject an encoded route, if it would.
 fn refused(route: &[u8]) -> Option<Invalid> {
     let wrong = rules::fault(&Route::full_name(), route)?;
     Some(Invalid::new("value", format!("Envoy takes no route whose {wrong}")))
@@ -134,7 +134,7 @@ fn add_services(source: &HttpRoute, strict: bool, resources: &mut Resources) -> 
         service.add_to(resources, strict)?;
     }
     let Some(security) = source.security.as_deref() else { return Ok(()) };
-    // Several may be at one server: then the first says how it is treated.
+    // If several services share a server, the first one's settings apply to its cluster.
     if let Some(service) = security.ext_auth.as_deref().and_then(ext_auth::service) {
         service.add_to(resources, strict)?;
     }
@@ -193,7 +193,7 @@ fn add_destination(
     }
 }
 
-/// The problem of a route whose protection can't be described.
+/// The problem reported for a route that is closed because of `fault`.
 fn closed_problem(object: &Arc<str>, fault: Invalid) -> Problem {
     let Invalid { feature, message } = fault;
     Invalid { feature, message: format!("{message}; the route answers 500 until then") }.of(object)

@@ -66,7 +66,7 @@ impl ResourceType {
         Self::ALL.into_iter().find(|kind| kind.type_url() == url)
     }
 
-    /// What Envoy's users call it.
+    /// Its human-readable name.
     #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
@@ -105,7 +105,7 @@ impl Resource {
         Self { name: name.into(), version: xxh3_64(&body), body }
     }
 
-    /// The version as it stands on the wire.
+    /// The version in wire format.
     #[must_use]
     pub fn version_info(&self) -> String {
         format!("{:016x}", self.version)
@@ -130,7 +130,7 @@ pub enum Change<'a> {
 }
 
 impl TypeTable {
-    /// Puts `resource` in the place of whatever had its name.
+    /// Inserts `resource`, replacing any with the same name.
     pub fn insert(&mut self, resource: Arc<Resource>) {
         if let Some(old) = self.resources.get(&resource.name) {
             if Arc::ptr_eq(old, &resource) || **old == *resource {
@@ -172,13 +172,13 @@ impl TypeTable {
         self.resources.is_empty()
     }
 
-    /// The version of the whole set, as it stands on the wire (SotW). Equal sets have equal versions.
+    /// The version of the whole set in wire format (SotW). Equal sets have equal versions.
     #[must_use]
     pub fn version_info(&self) -> String {
         format!("{:032x}", self.digest)
     }
 
-    /// What has to happen to `self` to become `newer`.
+    /// The changes from `self` to `newer`.
     pub fn changes<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = Change<'a>> {
         self.resources.diff(&newer.resources).filter_map(|item| match item {
             DiffItem::Add(_, resource) => Some(Change::Updated(resource)),
@@ -194,7 +194,7 @@ impl PartialEq for TypeTable {
     }
 }
 
-/// The hash of a name and the content under it.
+/// The hash of a resource's name and content.
 fn fingerprint(resource: &Resource) -> u128 {
     let mut bytes = Vec::with_capacity(resource.name.len() + 8);
     bytes.extend_from_slice(&resource.version.to_le_bytes());
@@ -239,7 +239,7 @@ impl Table {
         }
     }
 
-    /// A short version of the whole table, for people.
+    /// A short version hash of the whole table, for display.
     #[must_use]
     pub fn version(&self) -> String {
         let digest =

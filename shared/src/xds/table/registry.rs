@@ -1,6 +1,6 @@
-//! The table, as the sum of contributions. Several routes may contribute one resource (the matches of a rule share a
-//! cluster, a route on two listeners brings its clusters twice), so contributions are counted: a resource leaves with its
-//! last contributor. Where contents differ, the caller says which contributor comes first.
+//! The table, built from reference-counted contributions. Several routes may contribute one resource (the matches of a
+//! rule share a cluster; a route on two listeners contributes its clusters twice), so a resource is removed with its
+//! last contributor. If contents differ, the caller decides which contributor takes precedence.
 
 use std::sync::Arc;
 
@@ -11,13 +11,14 @@ use super::{Resource, ResourceType, Table};
 
 type Key = (ResourceType, Arc<str>);
 
-/// The table and who contributes to it. A resource with one contributor, as nearly all have, is only in the table.
+/// The table and its reference counts. Nearly all resources have one contributor, and those are only stored in the
+/// table.
 #[derive(Clone, Debug, Default)]
 pub(in crate::xds) struct Registry {
     table: Table,
     /// Resources with several contributors: each content, and how many contribute it.
     shared: FxHashMap<Key, Vec<(Arc<Resource>, usize)>>,
-    /// The shared ones with more than one content.
+    /// The shared resources whose contributors disagree on the content.
     contested: FxHashSet<Key>,
 }
 
@@ -27,7 +28,7 @@ impl Registry {
         &self.table
     }
 
-    /// One more contributor.
+    /// Adds one contributor of a resource.
     pub(in crate::xds) fn add(&mut self, contribution: &Contribution) {
         let (kind, resource) = contribution;
         let key = (*kind, Arc::clone(&resource.name));
@@ -54,7 +55,7 @@ impl Registry {
         }
     }
 
-    /// One contributor less. It must have been added.
+    /// Removes one contributor, which must have been added.
     pub(in crate::xds) fn remove(&mut self, contribution: &Contribution) {
         let (kind, resource) = contribution;
         let key = (*kind, Arc::clone(&resource.name));
@@ -79,8 +80,8 @@ impl Registry {
         }
     }
 
-    /// Gives each contested name to its first contributor; `contributions` are all there are, in order. Costs nothing
-    /// where none is contested.
+    /// Resolves each conflict in favor of the first contributor. `contributions` are all contributions, in order. Does
+    /// no work if there are no conflicts.
     pub(in crate::xds) fn settle<'a>(&mut self, contributions: impl Iterator<Item = &'a Contribution>) {
         if self.contested.is_empty() {
             return;

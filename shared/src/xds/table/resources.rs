@@ -1,4 +1,4 @@
-//! What one piece of the IR contributes to the table, in the order it was made.
+//! The resources that one part of the IR contributes to the table, in the order they were built.
 
 use std::sync::Arc;
 
@@ -14,7 +14,8 @@ use crate::xds::problem::{Invalid, Problem};
 /// A resource and its type.
 pub(in crate::xds) type Contribution = (ResourceType, Arc<Resource>);
 
-/// Collects contributions. Of two with one name the first one stays. What Envoy would refuse isn't one.
+/// Collects contributions. The first of each name wins. Resources that Envoy would reject are left out, except
+/// listeners.
 #[derive(Debug, Default)]
 pub(in crate::xds) struct Resources {
     found: Vec<Contribution>,
@@ -46,7 +47,7 @@ impl Resources {
         self.add_encoded(kind, name, encode(message));
     }
 
-    /// The same for one that is encoded already.
+    /// Like `add`, for an already encoded message.
     pub(in crate::xds) fn add_encoded(&mut self, kind: ResourceType, name: &str, encoded: Vec<u8>) {
         if self.has(kind, name) {
             return;
@@ -60,7 +61,8 @@ impl Resources {
         if let Some(wrong) = rules::fault(kind.message(), &encoded) {
             let message = format!("Envoy takes no {} {name} whose {wrong}", kind.label());
             self.refused.push((Arc::clone(&name), Invalid::new("value", message)));
-            // Without a listener its port would be closed; over a bad one Envoy keeps the one before.
+            // Keep an invalid listener: omitting it would close its port, whereas on a NACK Envoy keeps the previous
+            // one.
             if kind != ResourceType::Listener {
                 return;
             }
@@ -68,12 +70,12 @@ impl Resources {
         self.found.push((kind, Arc::new(Resource::new(name, encoded))));
     }
 
-    /// What Envoy would have refused, as far as nobody has asked for it yet.
+    /// Takes the validation errors collected since they were last taken.
     pub(in crate::xds) fn take_refused(&mut self) -> impl Iterator<Item = Invalid> + use<> {
         std::mem::take(&mut self.refused).into_iter().map(|(_, invalid)| invalid)
     }
 
-    /// The same as problems of the resources themselves.
+    /// Like `take_refused`, as problems attributed to the resources themselves.
     pub(in crate::xds) fn take_problems(&mut self) -> impl Iterator<Item = Problem> + use<> {
         std::mem::take(&mut self.refused).into_iter().map(|(name, invalid)| invalid.of(&name))
     }

@@ -1,5 +1,5 @@
-//! Encoded route configurations: what stands around their virtual hosts, and those one by one. Who wants a few of thousands
-//! decodes no others.
+//! Encoded route configurations: the fields around their virtual hosts, and access to single virtual hosts. A caller
+//! that needs a few out of thousands doesn't decode the rest.
 
 use super::virtual_hosts::{ROUTES, VIRTUAL_HOSTS};
 use crate::xds::message::encode::{encode, fields, put_field};
@@ -13,9 +13,9 @@ const DOMAINS: u32 = 2;
 /// The field number of `Route.name`.
 const ROUTE_NAME: u32 = 14;
 
-/// What Envoy allows for direct responses unless told otherwise, in bytes.
+/// Envoy's default size limit for direct responses, in bytes.
 const DEFAULT_BODY: usize = 4 * 1024;
-/// The least that is allowed when more than Envoy's default is needed: as much as an object in Kubernetes holds.
+/// The minimum limit when Envoy's default isn't enough: the maximum size of a Kubernetes object.
 const OBJECT_SIZE: usize = 1024 * 1024;
 
 /// The fields before the virtual hosts.

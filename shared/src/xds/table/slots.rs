@@ -1,5 +1,5 @@
-//! The routes of one listener as they were made last, and what of them can stay: fragments are kept by the identity of
-//! their route, so a run makes only those whose route is a new object.
+//! The cached fragments of one listener's routes. They are keyed by the route's pointer identity, so a run only
+//! rebuilds those whose route is a new object.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use super::fragment::{Fragment, RouteContext, fragment};
 use super::resources::Contribution;
 use crate::ir::route::http::HttpRoute;
 
-/// One route with what it became.
+/// One route with its fragment.
 #[derive(Clone, Debug)]
 pub(in crate::xds) struct Slot {
     /// The route it was made from; the same object means the same fragment.
@@ -23,16 +23,16 @@ impl Slot {
     }
 }
 
-/// What an update did, besides to the slots.
+/// The effects of an update, besides those on the slots.
 #[derive(Debug, Default)]
 pub(in crate::xds) struct Update {
     /// Whether the virtual hosts may look different.
     pub(in crate::xds) hosts: bool,
-    /// The slots whose encoded routes differ, where all routes have kept their places and hostnames.
+    /// The slots whose encoded routes changed, if all routes kept their positions and hostnames.
     pub(in crate::xds) in_place: Option<Vec<usize>>,
     /// Whether the connection manager may look different.
     pub(in crate::xds) chain: bool,
-    /// Whether there may be other problems.
+    /// Whether the problems may have changed.
     pub(in crate::xds) problems: bool,
     /// Contributions that are no longer made.
     pub(in crate::xds) removed: Vec<Contribution>,
@@ -40,7 +40,7 @@ pub(in crate::xds) struct Update {
     pub(in crate::xds) added: Vec<Contribution>,
 }
 
-/// Brings `slots`, which are those of `before` or none, up to date with `routes`.
+/// Updates `slots` to match `routes`. The slots are either those of `before` or empty.
 pub(in crate::xds) fn update(
     slots: &mut Vec<Slot>,
     before: &[Arc<HttpRoute>],
@@ -53,7 +53,7 @@ pub(in crate::xds) fn update(
     }
 }
 
-/// The indexes of routes that are new objects, when all routes are where they were under their old names.
+/// The indexes of routes that are new objects, if all routes kept their positions and names.
 fn replaced(before: &[Arc<HttpRoute>], routes: &[Arc<HttpRoute>]) -> Option<Vec<usize>> {
     if before.len() != routes.len() {
         return None;
@@ -79,7 +79,7 @@ fn replace(slots: &mut [Slot], routes: &[Arc<HttpRoute>], indexes: Vec<usize>, c
         let mut new = Slot::new(route, context);
         same_hostnames &= slot.source.hostname == route.hostname;
         if slot.fragment.route == new.fragment.route && slot.source.direct_response == route.direct_response {
-            // As when only endpoints change: it stays a part of its virtual host.
+            // The route is unchanged, as when only endpoints change: keep sharing memory with its virtual host.
             new.fragment.route = slot.fragment.route.take();
         } else {
             differing.push(index);
@@ -94,7 +94,7 @@ fn replace(slots: &mut [Slot], routes: &[Arc<HttpRoute>], indexes: Vec<usize>, c
     update
 }
 
-/// Notes what changes between two fragments of one route; what is equal in both is kept as it is.
+/// Diffs the contributions of a route's old and new fragments, reusing the unchanged ones.
 fn exchange(old: &[Contribution], new: &mut [Contribution], update: &mut Update) {
     let mut gone: Vec<&Contribution> = old.iter().collect();
     for contribution in new {
@@ -124,7 +124,7 @@ fn rearrange(slots: &mut Vec<Slot>, routes: &[Arc<HttpRoute>], context: &RouteCo
             slot
         }));
     }
-    // Where routes that concern the chain change places, the first of them may be another one.
+    // Reordering routes that affect the chain may change which one is first.
     update.chain |= slots.iter().any(|slot| slot.fragment.concerns_chain);
     gone.extend(kept.into_values());
     gone.sort_by(|a, b| a.source.name.cmp(&b.source.name));

@@ -1,5 +1,5 @@
-//! The virtual hosts of one listener, encoded and kept: a route that changes costs its own host, and a route configuration is
-//! its hosts in a row.
+//! The cached, encoded virtual hosts of one listener. A changed route only re-encodes its own host, and a route
+//! configuration is the concatenation of its hosts.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ pub(in crate::xds) const ROUTES: u32 = 3;
 #[derive(Clone, Debug, Default)]
 pub(in crate::xds) struct VirtualHosts {
     hosts: Vec<Host>,
-    /// For each slot the place of its host.
+    /// For each slot, the index of its host.
     places: Vec<usize>,
 }
 
@@ -28,9 +28,9 @@ struct Host {
     domain: Arc<str>,
     /// Its routes, as the indexes of their slots.
     slots: Vec<usize>,
-    /// A field of the route configuration.
+    /// The host, encoded as a field of the route configuration.
     encoded: Bytes,
-    /// The longest response that one of its routes gives itself, in bytes.
+    /// The longest direct response body among its routes, in bytes.
     longest_response: usize,
 }
 
@@ -57,7 +57,7 @@ impl VirtualHosts {
         made
     }
 
-    /// The same with the hosts of these `changed` slots made anew, whose hostnames are the same.
+    /// Re-encodes the hosts of the `changed` slots, whose hostnames must be unchanged.
     pub(in crate::xds) fn refreshed(mut self, changed: &[usize], slots: &mut [Slot], frame: &HostFrame) -> Self {
         let mut places: Vec<usize> = changed.iter().filter_map(|slot| self.places.get(*slot).copied()).collect();
         places.sort_unstable();
@@ -75,19 +75,19 @@ impl VirtualHosts {
         self.hosts.iter().for_each(|host| buffer.extend_from_slice(&host.encoded));
     }
 
-    /// Those of `names` that no host has.
+    /// The `names` that aren't the domain of any host.
     pub(in crate::xds) fn without_own(&self, names: &[String]) -> Vec<String> {
         names.iter().filter(|name| !self.hosts.iter().any(|host| *host.domain == ***name)).cloned().collect()
     }
 
-    /// The longest response that one of the routes gives itself, in bytes.
+    /// The longest direct response body among the routes, in bytes.
     pub(in crate::xds) fn longest_response(&self) -> usize {
         self.hosts.iter().map(|host| host.longest_response).max().unwrap_or_default()
     }
 }
 
 impl Host {
-    /// Encodes the host, and gives its slots their routes in it, so that nothing is kept twice.
+    /// Encodes the host, and points its slots' routes into the encoded bytes, so that nothing is stored twice.
     fn encode(&mut self, slots: &mut [Slot], frame: &HostFrame) {
         let (head, tail) = (frame.head(&self.domain), frame.tail(&self.domain));
         let routes = || self.slots.iter().filter_map(|index| slots.get(*index)?.fragment.route.as_deref());

@@ -28,7 +28,7 @@ use crate::xds::message::pb::{otlp, wkt};
 use crate::xds::message::values::{extension, structure, text};
 use crate::xds::problem::Invalid;
 
-/// The format of JSON logs and OpenTelemetry attributes unless told otherwise, by name.
+/// The default fields of JSON logs and OpenTelemetry attributes, sorted by name.
 const DEFAULT_FIELDS: [(&str, &str); 24] = [
     (":authority", "%REQ(:AUTHORITY)%"),
     ("bytes_received", "%BYTES_RECEIVED%"),
@@ -56,10 +56,10 @@ const DEFAULT_FIELDS: [(&str, &str); 24] = [
     ("x-request-id", "%REQ(X-REQUEST-ID)%"),
 ];
 
-/// Who writes a log.
+/// The part of Envoy that writes a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::xds) enum Place {
-    /// The listener, for connections that met no route.
+    /// The listener, for connections that matched no route.
     Listener,
     /// The connection manager or TCP proxy.
     Route,
@@ -227,7 +227,7 @@ fn open_telemetry_log(source: &OpenTelemetryAccessLog) -> wkt::Any {
     let attributes =
         if source.attributes.is_empty() && body.is_some() { Vec::new() } else { fields_or_default(&source.attributes) };
     let formatters = formatters(attributes.iter().map(|(_, value)| *value).chain(body));
-    // The proxy's own place comes from its environment, which only it knows.
+    // The pod's name and namespace come from the proxy's environment, which only the proxy can read.
     let place = [
         ("k8s.namespace.name", "%ENVIRONMENT(ENVOY_POD_NAMESPACE)%"),
         ("k8s.pod.name", "%ENVIRONMENT(ENVOY_POD_NAME)%"),
@@ -293,7 +293,7 @@ fn otlp_text(value: &str) -> otlp::AnyValue {
     otlp::AnyValue { value: Some(otlp::any_value::Value::StringValue(value.to_owned())) }
 }
 
-/// The extensions that commands in these formats need.
+/// The formatter extensions that the command operators in these formats need.
 fn formatters<'a>(formats: impl IntoIterator<Item = &'a str>) -> Vec<TypedExtensionConfig> {
     let needs = formats.into_iter().any(|format| format.contains("%REQ_WITHOUT_QUERY"));
     needs.then(|| extension("envoy.formatter.req_without_query", &ReqWithoutQuery {})).into_iter().collect()

@@ -1,4 +1,4 @@
-//! What proxies tell of their work: access logs and traces.
+//! Access logs and tracing.
 
 pub(super) mod access_log;
 pub(super) mod tracing;

@@ -34,7 +34,7 @@ pub(in crate::xds) fn listener_tracing(source: &Tracing) -> Result<ListenerTraci
     Ok(ListenerTracing {
         client_sampling: Some(percent(source.client_sampling_rate.unwrap_or(0.0))),
         overall_sampling: Some(percent(source.overall_sampling_rate.unwrap_or(100.0))),
-        // A sampler decides alone; Envoy would drop requests before it is asked.
+        // With a sampler, sample 100% here, or Envoy would drop traces before the sampler sees them.
         random_sampling: Some(percent(if sampler.is_some() { 100.0 } else { source.sampling_rate })),
         provider: Some(tracing::Http {
             name: name.to_owned(),

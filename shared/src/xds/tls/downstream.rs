@@ -36,8 +36,8 @@ pub(in crate::xds) fn quic_socket(source: &TlsConfig) -> TransportSocket {
     }
 }
 
-/// The protocols offered when the IR doesn't say; HTTP/1.1 alone where certificates overlap and nobody tells requests for the
-/// other listener's hosts that they are misdirected (GEP-3567).
+/// The ALPN protocols. If the IR sets none, the default is h2 and HTTP/1.1, or only HTTP/1.1 if certificates overlap
+/// and misdirected requests for the other listener's hosts don't get a 421 (GEP-3567).
 pub(in crate::xds) fn alpn(source: &TlsConfig, overlaps: bool) -> Vec<String> {
     if let Some(protocols) = &source.alpn_protocols {
         return protocols.clone();
@@ -96,7 +96,7 @@ fn validation(source: &TlsConfig) -> ValidationContextType {
     })
 }
 
-/// The match's name is the kind of name, or the object identifier of another kind.
+/// The match's name is the SAN type, or the OID of an `otherName`.
 fn name_matcher(source: &StringMatch) -> SubjectAltNameMatcher {
     let (kind, oid) = match source.name.as_str() {
         "" => (SanType::Unspecified, ""),

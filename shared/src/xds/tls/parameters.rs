@@ -1,4 +1,4 @@
-//! Versions, ciphers and the like, equal on both sides.
+//! TLS versions, ciphers and other parameters, for both downstream and upstream.
 
 use crate::api::backend::tls::TlsVersion;
 use crate::ir::tls::TlsConfig;

@@ -1,4 +1,4 @@
-//! Secrets on foreign SDS servers: the reference, and the cluster the server is reached by.
+//! Secrets on external SDS servers: the reference, and the server's cluster.
 
 use super::super::problem::Invalid;
 use crate::ir::tls::{SdsConfig, TlsCaCertificate, TlsCertificate};
@@ -20,7 +20,7 @@ use crate::xds::message::values::seconds;
 const READABLE: usize = 48;
 const CONNECT_SECONDS: i64 = 10;
 
-/// A reference to the secret `name`, or to where a foreign server has it.
+/// A reference to the secret `name`, or to the secret on an external SDS server.
 pub(in crate::xds) fn secret_reference(name: &str, foreign: Option<&SdsConfig>) -> SdsSecretConfig {
     let Some(foreign) = foreign else {
         return SdsSecretConfig { name: name.to_owned(), sds_config: Some(ads()) };
@@ -45,7 +45,7 @@ pub(in crate::xds) fn secret_reference(name: &str, foreign: Option<&SdsConfig>) 
     }
 }
 
-/// The servers that these certificates and this authority come from.
+/// The URLs of the SDS servers that provide these certificates and this CA.
 pub(in crate::xds) fn servers<'a>(
     certificates: &'a [TlsCertificate],
     authority: Option<&'a TlsCaCertificate>,

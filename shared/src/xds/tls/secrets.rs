@@ -1,4 +1,4 @@
-//! Secrets that the agent itself serves. One that a foreign SDS server has is not among them.
+//! Secrets that the agent itself serves. Those on external SDS servers aren't included.
 
 use crate::ir::route::credential_injection::CredentialInjection;
 use crate::ir::security::oidc::Oidc;
@@ -9,7 +9,7 @@ use crate::xds::message::pb::tls::{
 };
 use crate::xds::message::values::inline_bytes;
 
-/// Where the proxy image keeps the system's authorities.
+/// The path of the system CA bundle in the proxy image.
 const SYSTEM_AUTHORITIES: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 /// A certificate with its key.
@@ -26,7 +26,7 @@ pub(in crate::xds) fn certificate(source: &TlsCertificate) -> Option<Secret> {
     })
 }
 
-/// An authority, with the certificates it revoked.
+/// A CA, with its revocation list.
 pub(in crate::xds) fn authority(source: &TlsCaCertificate, crl: Option<&TlsCrl>) -> Option<Secret> {
     let TlsCaCertificate { name, certificate, sds } = source;
     let context = || CertificateValidationContext {
@@ -38,12 +38,12 @@ pub(in crate::xds) fn authority(source: &TlsCaCertificate, crl: Option<&TlsCrl>)
     sds.is_none().then(|| validation(name, context()))
 }
 
-/// The system's authorities under this name.
+/// A secret with this name for the system CA bundle.
 pub(in crate::xds) fn system_authorities(name: &str) -> Secret {
     validation(name, system_trust())
 }
 
-/// Trust in the system's authorities.
+/// A validation context that trusts the system CA bundle.
 pub(in crate::xds) fn system_trust() -> CertificateValidationContext {
     CertificateValidationContext {
         trusted_ca: Some(DataSource {
@@ -64,17 +64,17 @@ pub(in crate::xds) fn credential(source: &CredentialInjection) -> Secret {
     generic(credential_name(source), source.credential.as_slice())
 }
 
-/// The name of the secret with which a login filter shows itself to its provider.
+/// The name of an OIDC filter's client secret.
 pub(in crate::xds) fn oidc_client_secret_name(source: &Oidc) -> String {
     format!("oauth2/client_secret/{}", source.name)
 }
 
-/// The name of the secret that signs the cookies of a login filter.
+/// The name of the secret that signs an OIDC filter's cookies.
 pub(in crate::xds) fn oidc_hmac_secret_name(source: &Oidc) -> String {
     format!("oauth2/hmac_secret/{}", source.name)
 }
 
-/// Both secrets of a login filter.
+/// Both secrets of an OIDC filter.
 pub(in crate::xds) fn of_login(source: &Oidc) -> [Secret; 2] {
     [
         generic(oidc_client_secret_name(source), source.client_secret.as_slice()),

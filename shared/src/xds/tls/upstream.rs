@@ -15,7 +15,8 @@ use crate::xds::message::pb::tls::{
 };
 use crate::xds::message::string_match::exact;
 
-/// Envoy wants a transport socket wherever the HTTP version is negotiated; the ones of the endpoints take effect.
+/// Envoy requires a transport socket on a cluster that negotiates the HTTP version; the endpoints' own sockets are the
+/// ones used.
 static PLACEHOLDER: LazyLock<TransportSocket> = LazyLock::new(|| TransportSocket {
     name: "dummy.transport_socket".to_owned(),
     config_type: Some(transport_socket::ConfigType::TypedConfig(pack(&UpstreamTlsContext {
@@ -24,12 +25,12 @@ static PLACEHOLDER: LazyLock<TransportSocket> = LazyLock::new(|| TransportSocket
     }))),
 });
 
-/// The socket that stands where Envoy demands one.
+/// A placeholder for clusters on which Envoy requires a transport socket.
 pub(in crate::xds) fn placeholder_socket() -> TransportSocket {
     PLACEHOLDER.clone()
 }
 
-/// The socket towards a server on the internet, which shows a certificate of an authority that the system trusts.
+/// The transport socket for a public server, whose certificate is verified against the system CA bundle.
 pub(in crate::xds) fn public_socket(server: &str) -> TransportSocket {
     let context = UpstreamTlsContext {
         sni: server.to_owned(),
@@ -46,7 +47,7 @@ pub(in crate::xds) fn public_socket(server: &str) -> TransportSocket {
     }
 }
 
-/// The socket towards the control plane, whose authority is a file in each proxy.
+/// The transport socket for the control plane, whose CA certificate is a file in each proxy.
 pub(in crate::xds) fn control_plane_socket(certificate: &TlsCertificate) -> TransportSocket {
     let authority = CertificateValidationContext {
         trusted_ca: Some(DataSource {
@@ -70,7 +71,7 @@ pub(in crate::xds) fn control_plane_socket(certificate: &TlsCertificate) -> Tran
     }
 }
 
-/// Up to the newest version of TLS; Envoy stops at the one before unless told otherwise.
+/// Allows TLS 1.3; Envoy's default maximum is 1.2.
 fn newest() -> TlsParameters {
     TlsParameters {
         tls_maximum_protocol_version: tls_parameters::TlsProtocol::TlSv13.into(),
@@ -78,13 +79,13 @@ fn newest() -> TlsParameters {
     }
 }
 
-/// The transport socket for one backend; `auto_sni` tells that the cluster sends the request's host as server name.
+/// The transport socket for one backend. `auto_sni` means that the cluster sends the request's host as the SNI.
 pub(in crate::xds) fn upstream_socket(
     source: &TlsUpstreamConfig,
     auto_sni: bool,
     endpoint_type: EndpointType,
 ) -> TransportSocket {
-    // The authority's certificates are a secret of their own; `use_system_trust_store` decides what it holds.
+    // The CA bundle is a separate secret; `use_system_trust_store` decides its content.
     let TlsUpstreamConfig {
         sni,
         auto_sni_from_endpoint_hostname,
@@ -94,7 +95,7 @@ pub(in crate::xds) fn upstream_socket(
         insecure_skip_verify,
     } = source;
     let names: Vec<SubjectAltNameMatcher> = if subject_alt_names.is_empty() {
-        // Without accepted names, the server name is what the certificate must be for.
+        // Without explicit SANs, the certificate must match the SNI.
         sni.iter().map(|name| name_matcher(SanType::Dns, name)).collect()
     } else {
         subject_alt_names
@@ -109,7 +110,7 @@ pub(in crate::xds) fn upstream_socket(
     let context = UpstreamTlsContext {
         sni: sni.clone().unwrap_or_default(),
         auto_host_sni: *auto_sni_from_endpoint_hostname,
-        // A dynamic resolver checks names by an option of the cluster.
+        // For a dynamic resolver, SANs are validated by a cluster option.
         auto_sni_san_validation: !insecure_skip_verify
             && names.is_empty()
             && knows_server_name

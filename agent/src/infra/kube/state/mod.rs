@@ -1,4 +1,4 @@
-//! All that is known, and what follows from it. No IO: it is told what was seen and done, and says what to do next.
+//! The reconciler's state machine. No IO: it receives watch events and action results, and returns the next actions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,55 +23,55 @@ use crate::program::backoff::Backoff;
 #[cfg(test)]
 pub(super) mod tests;
 
-/// How long after a failure a fleet is tried again: at first, and at most.
+/// The initial and maximum backoff for retrying a fleet after a failure.
 const RETRY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(15));
 
-/// How long a fleet that is none of our business is left alone before it is looked at again.
+/// How long to wait before rechecking a fleet that isn't ours.
 const LEFT_ALONE: Duration = Duration::from_mins(10);
 
-/// All that is known.
+/// The reconciler's state.
 #[derive(Debug)]
 pub(super) struct State {
     surroundings: Surroundings,
-    /// Watches that have not shown everything yet.
+    /// Watches that have not finished their initial list.
     unseen: BTreeSet<Source>,
-    /// Why a watch shows nothing.
+    /// The errors of watches whose initial list is failing.
     blind: BTreeMap<Source, String>,
     store: Store,
     nodes: Nodes,
     translation: Option<Translation>,
-    /// Whether anything may be deleted: not before everything was read once.
+    /// Whether deletes are allowed: only after all input was read once.
     complete: bool,
     fleets: BTreeMap<Arc<str>, FleetState>,
     claims: BTreeMap<Id, Arc<str>>,
-    /// Fleets about which has to be decided.
+    /// Fleets that need reconciling.
     dirty: BTreeSet<Arc<str>>,
-    /// Fleets of which something else may have to be told.
+    /// Fleets whose live status may have changed.
     touched: BTreeSet<Arc<str>>,
     live: LiveFleets,
     /// Whether nodes were listed.
     nodes_seen: bool,
-    /// Whether anything was told of fleets.
+    /// Whether the live status was published at least once.
     told: bool,
 }
 
-/// What is known of one fleet.
+/// The state of one fleet.
 #[derive(Debug)]
 struct FleetState {
-    /// What it was made from; `None` when nobody asks for it any more.
+    /// The inputs it was rendered from; `None` when it is no longer desired.
     made_from: Option<(Arc<Fleet>, Option<Arc<GatewayClass>>)>,
     wanted: Wanted,
-    /// Whether it was ever asked for.
+    /// Whether it was ever desired.
     known: bool,
-    /// Whether it was found to be none of our business.
+    /// Whether it turned out not to be ours.
     left_alone: bool,
     applied: BTreeMap<Id, Applied>,
-    /// Whether something is being done to it.
+    /// Whether its actions are being executed.
     busy: bool,
     backoff: Backoff,
-    /// Not to be touched before.
+    /// The earliest time for a retry.
     not_before: Option<Instant>,
-    /// To be looked at again then although nothing changed.
+    /// When to requeue it even if nothing changed.
     again_at: Option<Instant>,
     problem: Option<String>,
     failure: Option<String>,
@@ -96,7 +96,7 @@ impl Default for FleetState {
 }
 
 impl State {
-    /// Nothing is known yet; `sources` will tell.
+    /// An empty state that waits for the initial lists of `sources`.
     pub(super) fn new(surroundings: Surroundings, sources: impl IntoIterator<Item = Source>) -> Self {
         Self {
             surroundings,
@@ -116,12 +116,12 @@ impl State {
         }
     }
 
-    /// Whether any Service is reached by the addresses of nodes.
+    /// Whether any Service is a NodePort Service, which needs node addresses.
     pub(super) fn needs_nodes(&self) -> bool {
         live::needs_nodes(&self.store)
     }
 
-    /// Takes over what a watch saw.
+    /// Applies a watch event.
     pub(super) fn see(&mut self, seen: Seen) {
         match seen {
             Seen::Objects(source, change) => {
@@ -191,7 +191,7 @@ impl State {
         }
     }
 
-    /// Takes over a translation. `complete` says whether nothing that was once there may be missing from it.
+    /// Applies a new translation. `complete` is whether it was made from all input, with nothing missing.
     pub(super) fn translated(&mut self, translation: &Translation, complete: bool) {
         if complete && !self.complete {
             self.complete = true;
@@ -201,7 +201,7 @@ impl State {
         self.want(false);
     }
 
-    /// Finds out what is wanted of every fleet; of those that are what they were only when `all` has changed for them.
+    /// Computes the desired state of every fleet whose inputs changed, or of every fleet if `all`.
     fn want(&mut self, all: bool) {
         let Some(translation) = &self.translation else { return };
         let mut changed = false;
@@ -225,7 +225,7 @@ impl State {
             self.touched.insert(Arc::clone(key));
             if came || state.wanted != now {
                 state.wanted = now;
-                // What was corrected is tried at once.
+                // Retry at once after a change, which may be a fix.
                 state.backoff.reset();
                 state.not_before = None;
                 changed = true;
@@ -243,7 +243,7 @@ impl State {
                 self.dirty.insert(Arc::clone(key));
                 self.touched.insert(Arc::clone(key));
             } else if state.problem.is_some() {
-                // It was kept for a fault, which may be corrected.
+                // It was kept because of a fault, which may now be fixed.
                 self.dirty.insert(Arc::clone(key));
             }
         }
@@ -252,7 +252,7 @@ impl State {
         }
     }
 
-    /// Finds out which fleet has a right to which name: the one that has it, else the first.
+    /// Assigns each object name to a fleet: the one that owns the live object, else the first that wants it.
     fn claim(&mut self) {
         let mut claims: BTreeMap<Id, Arc<str>> = BTreeMap::new();
         for (key, state) in &self.fleets {
@@ -265,17 +265,17 @@ impl State {
             }
         }
         self.claims = claims;
-        // Their names may be free.
+        // The names that blocked these fleets may be free now.
         let waiting = self.fleets.iter().filter(|(_, state)| state.problem.is_some()).map(|(key, _)| key);
         self.dirty.extend(waiting.cloned());
     }
 
-    /// Something happened to the object `id`: a fleet that waits for its name looks again.
+    /// Requeues the fleet that claims the name `id`, after that object changed.
     fn wake_claimant(&mut self, id: &Id) {
         self.dirty.extend(self.claims.get(id).cloned());
     }
 
-    /// What to do now: at most so many fleets. What is handed out is to be reported by [`State::done`].
+    /// The next actions, for up to `at_most` fleets. The caller must report each fleet's result to [`State::done`].
     pub(super) fn next(&mut self, now: Instant, at_most: usize) -> Vec<(Arc<str>, Vec<Action>)> {
         if self.translation.is_none() {
             return Vec::new();
@@ -318,12 +318,12 @@ impl State {
         tasks
     }
 
-    /// Whether everything was seen once that the fleet may consist of.
+    /// Whether all watches that cover the fleet have finished their initial list.
     fn is_seen(&self, key: &str) -> bool {
         !self.unseen.iter().any(|source| self.concerns(source, key))
     }
 
-    /// Whether a watch shows objects of the fleet: in its Gateway's namespace, or wherever all fleets are.
+    /// Whether a watch covers the fleet's objects, which are in its Gateway's namespace or in the one all fleets share.
     fn concerns(&self, source: &Source, key: &str) -> bool {
         let own = key.split_once('/').filter(|_| self.surroundings.gateway_namespace_mode);
         !matches!((&source.namespace, own), (Some(seen), Some((own, _))) if seen != own)
@@ -344,8 +344,8 @@ impl State {
                 let again_at = again_at.or_else(|| now.checked_add(LEFT_ALONE));
                 Decision { again_at, ..Decision::default() }
             }
-            // In our own namespace everything is ours. In a Gateway's, a fleet we never saw may be another controller's,
-            // and goes with its Gateway.
+            // In the controller namespace every fleet is ours. In a Gateway's namespace, a fleet we never served may be
+            // another controller's, and is garbage-collected with its Gateway.
             state if self.complete => {
                 let known = state.is_some_and(|state| state.known);
                 if !known && self.surroundings.gateway_namespace_mode {
@@ -366,8 +366,8 @@ impl State {
         }
     }
 
-    /// Whether the translation itself says why a fleet is no more: its Gateway is in another one, or its class, which is
-    /// still ours, has no fleet of its own any more.
+    /// Whether the translation itself explains why a fleet is gone: its Gateway is in another fleet, or its class is
+    /// still ours but no longer has a fleet of its own.
     fn is_served_otherwise(&self, key: &str) -> bool {
         let Some(translation) = &self.translation else { return false };
         match key.split_once('/') {
@@ -376,13 +376,13 @@ impl State {
         }
     }
 
-    /// Work on a fleet broke off by a fault of ours: it is tried again later.
+    /// Records that a fleet's task failed with an internal error; the fleet is retried later.
     pub(super) fn broke_off(&mut self, fleet: Arc<str>, why: &str, now: Instant) {
         let failure = format!("work on the fleet broke off, which is a fault of the agent: {why}; it is tried again");
         self.done(Report { fleet, done: Vec::new(), failure: Some(failure) }, now);
     }
 
-    /// Takes over what was done to a fleet.
+    /// Records the result of a fleet's actions.
     pub(super) fn done(&mut self, report: Report, now: Instant) {
         let Report { fleet, done, failure } = report;
         let state = self.fleets.entry(Arc::clone(&fleet)).or_default();
@@ -427,7 +427,7 @@ impl State {
         self.dirty.insert(fleet);
     }
 
-    /// Begins to lead anew: another replica may have applied something else meanwhile.
+    /// Requeues every fleet on becoming leader: another replica may have applied something else meanwhile.
     pub(super) fn lead(&mut self) {
         for (key, state) in &mut self.fleets {
             state.applied.clear();
@@ -438,7 +438,7 @@ impl State {
         self.dirty.extend(self.store.fleets().cloned());
     }
 
-    /// When something is to be done although nothing happens until then.
+    /// When the next retry or requeue is due.
     pub(super) fn wake_at(&self) -> Option<Instant> {
         let seen = self.dirty.iter().filter(|key| self.is_seen(key));
         let waiting = seen.filter_map(|key| self.fleets.get(key)).filter(|state| !state.busy);
@@ -446,8 +446,8 @@ impl State {
         waiting.filter_map(|state| state.not_before).chain(again).min()
     }
 
-    /// What is told of fleets, if it is something else than the last time. Nothing is, until every watch has shown what
-    /// there is or why it can't: half a picture would say of fleets that run that they don't.
+    /// The live status of fleets, if it changed since the last call. `None` until every watch has finished its initial
+    /// list or failed: a partial view would report running fleets as not running.
     pub(super) fn news(&mut self) -> Option<LiveFleets> {
         let shown = self.unseen.iter().all(|source| self.blind.contains_key(source));
         if !shown || (self.needs_nodes() && !self.nodes_seen) {
@@ -486,7 +486,7 @@ impl State {
     }
 }
 
-/// Takes over what a watch of `watched` saw.
+/// Applies a watch event to `known`. A relist replaces only the keys for which `watched` is true.
 fn apply_change<K: Ord + Clone, V>(known: &mut BTreeMap<K, V>, change: Change<K, V>, watched: impl Fn(&K) -> bool) {
     match change {
         Change::All(found) => {

@@ -1,4 +1,4 @@
-//! What policies about rules of routes ask for, each kind in its own words, and the one list of these kinds.
+//! The translated form of the policies that apply to route rules, and the single list of those policy kinds.
 
 use std::sync::Arc;
 
@@ -15,12 +15,12 @@ use crate::ir::metadata::{PolicyMetadata, ResourceMetadata};
 use crate::ir::route::http::HttpRoute;
 use crate::ir::security::SecurityFeatures;
 
-/// The kinds that are about rules of routes. Of each the one on the most specific target counts: a rule, a route, a listener,
-/// a Gateway.
+/// The policy kinds that apply to route rules. For each kind, the policy on the most specific target wins: rule, then
+/// route, then listener, then Gateway.
 pub const KINDS: [WrittenKind; 3] =
     [WrittenKind::SecurityPolicy, WrittenKind::BackendTrafficPolicy, WrittenKind::EnvoyExtensionPolicy];
 
-/// What a policy asks for, by its kind.
+/// The translated settings of a policy, by kind.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
     /// BackendTrafficPolicy.
@@ -31,25 +31,25 @@ pub enum Effect {
     Extension(Arc<EnvoyExtensionFeatures>),
 }
 
-/// A policy, merged with the one above it where it says so, as rules get it.
+/// A policy as it is applied to rules, merged with its parent policy if it sets `mergeType`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Applied {
     /// The policy.
     pub policy: WrittenId,
-    /// The one it is merged with.
+    /// The parent policy it is merged with.
     pub merged_with: Option<WrittenId>,
-    /// What it asks for, as far as that can be done.
+    /// Its settings, as far as they could be translated.
     pub effect: Option<Effect>,
-    /// What is wrong with it. Paths begin at the policy.
+    /// Its faults. Paths are relative to the policy.
     pub faults: Vec<Diagnostic>,
-    /// Set where what it covers is closed.
+    /// Set if its targets fail closed.
     pub closing: Option<Closing>,
-    /// Whether it says how backends are spoken to, or keeps what is said above it from counting.
+    /// Whether it has cluster settings, or overrides those of its parent policy by not merging with it.
     pub shapes_clusters: bool,
 }
 
 impl Applied {
-    /// What is wrong with it at one listener alone, by what tells there where clients are.
+    /// The fault it has only at one listener, given that listener's GeoIP databases.
     pub(super) fn fault_at(&self, databases: &Databases) -> Option<Diagnostic> {
         match &self.effect {
             Some(Effect::Security(features)) => geo_ip::fault(features.authorization.as_deref()?, databases),
@@ -57,7 +57,7 @@ impl Applied {
         }
     }
 
-    /// What it asks of those who send datagrams: nobody can hold them to it.
+    /// Closes a UDP route if the policy has authorization rules, which Envoy can't enforce for UDP.
     pub(super) fn closing_of_datagrams(&self) -> Option<Closing> {
         let Some(Effect::Security(features)) = &self.effect else { return None };
         features.authorization.as_ref()?;
@@ -66,13 +66,13 @@ impl Applied {
         Some(Closing::because_of(&self.policy, Covered::Routes, &fault))
     }
 
-    /// Why the rules of HTTP that it counts for are closed at a listener.
+    /// Why the HTTP rules it applies to are closed at a listener.
     pub(super) fn closing_at(&self, databases: &Databases) -> Option<Closing> {
         let here = || Some(Closing::because_of(&self.policy, Covered::HttpRoutes, &self.fault_at(databases)?));
         self.closing.clone().or_else(here)
     }
 
-    /// Whether requests that it closes meet what stands above it, as in Envoy Gateway. Nothing of a guard gives way.
+    /// Whether the rules it closes also get the parent policy, as in Envoy Gateway. Never true for a SecurityPolicy.
     pub(super) fn gives_way(&self) -> bool {
         match self.policy.kind {
             WrittenKind::BackendTrafficPolicy => !self.faults.is_empty(),
@@ -81,23 +81,23 @@ impl Applied {
         }
     }
 
-    /// Puts it on a route of an HTTP listener.
+    /// Applies it to a route of an HTTP listener.
     pub(in crate::gatewayapi) fn put_on(&self, route: &mut HttpRoute) {
         let Some(effect) = &self.effect else { return };
         match effect {
-            // Requests that it closes are counted all the same.
+            // A closed route still gets its stat name.
             Effect::Traffic(traffic) if !self.faults.is_empty() => return traffic.name_statistics(route),
             Effect::Traffic(traffic) => traffic.put_on(route),
             Effect::Security(features) => route.security = Some(Arc::clone(features)),
             Effect::Extension(features) => route.envoy_extensions = Some(Arc::clone(features)),
         }
-        // Envoy Gateway notes traffic policies alone.
+        // Envoy Gateway records only traffic policies in the metadata.
         if self.policy.kind == WrittenKind::BackendTrafficPolicy {
             note(&self.policy, &mut route.metadata);
         }
     }
 
-    /// Puts it on a cluster that several routes share.
+    /// Applies it to a cluster that several routes share.
     pub(in crate::gatewayapi) fn put_on_cluster(&self, cluster: &mut BackendCluster) {
         if let Some(Effect::Traffic(traffic)) = &self.effect
             && self.faults.is_empty()
@@ -106,7 +106,7 @@ impl Applied {
         }
     }
 
-    /// Puts what isn't about HTTP on a route below it.
+    /// Applies its non-HTTP settings to a TCP or UDP route.
     pub(in crate::gatewayapi) fn put_below_http(&self, route: &mut Layer4Route) {
         let traffic = match &self.effect {
             Some(Effect::Traffic(traffic)) => traffic,
@@ -137,16 +137,16 @@ impl Applied {
     }
 }
 
-/// A policy that counts for the routes of a listener, where they have none of its kind.
+/// A policy that a listener's routes inherit unless they have their own of that kind.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Above {
-    /// The policy, which those of routes may be merged with.
+    /// The policy, which route policies may be merged with.
     pub policy: Arc<Written>,
-    /// What it asks for by itself.
+    /// Its translation, unmerged.
     pub applied: Arc<Applied>,
 }
 
-/// The fields of a BackendTrafficPolicy that are about connections to backends, not about requests.
+/// The BackendTrafficPolicy fields that configure backend connections rather than requests.
 const OF_CLUSTERS: [&str; 11] = [
     "admissionControl",
     "circuitBreaker",
@@ -161,12 +161,12 @@ const OF_CLUSTERS: [&str; 11] = [
     "useClientProtocol",
 ];
 
-/// Whether a BackendTrafficPolicy says how backends are spoken to.
+/// Whether a BackendTrafficPolicy has cluster settings.
 pub(super) fn shapes_clusters(policy: &Written) -> bool {
     OF_CLUSTERS.iter().any(|field| policy.spec.get(field).is_some())
 }
 
-/// Notes in the metadata of something which policy shaped it.
+/// Records an applied policy in a resource's metadata.
 fn note(policy: &WrittenId, metadata: &mut Option<Arc<ResourceMetadata>>) {
     let Some(metadata) = metadata else { return };
     let WrittenId { kind, key } = policy;
@@ -177,7 +177,7 @@ fn note(policy: &WrittenId, metadata: &mut Option<Arc<ResourceMetadata>>) {
     });
 }
 
-/// Whether a policy is merged with the one above it instead of taking its place.
+/// Whether a policy is merged with its parent policy instead of overriding it.
 pub(super) fn is_merged(policy: &Written) -> bool {
     policy.spec.get("mergeType").is_some()
 }

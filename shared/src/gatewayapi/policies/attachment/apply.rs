@@ -1,4 +1,4 @@
-//! From a policy to what it asks for: merged with the one above it where it says so, then read as its kind.
+//! Translates a policy: merges it with its parent policy if it sets `mergeType`, then parses it by kind.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::gatewayapi::policies::extension::{self, Extensions};
 use crate::gatewayapi::policies::security::{self, Guards};
 use crate::strategic_merge;
 
-/// Reads a policy.
+/// Translates a policy, merged with `above` if given.
 pub(super) fn apply(view: &View<'_>, place: Place<'_>, policy: &Written, above: Option<&Written>) -> Applied {
     let merged = match above.map(|above| merge(&above.spec, &policy.spec)).transpose() {
         Ok(merged) => merged,
@@ -39,7 +39,8 @@ pub(super) fn apply(view: &View<'_>, place: Place<'_>, policy: &Written, above: 
         _ => (None, Vec::new(), true),
     };
     let unbuilt = closings(policy).into_iter().chain(above.into_iter().flat_map(closings)).next();
-    // Below HTTP only a guard has to be there, as far as it is about connections or attached to the route itself.
+    // Non-HTTP routes are closed only by connection-level SecurityPolicy faults, or by a security or extension policy
+    // attached to the route itself.
     let guards_connections = match policy.id.kind {
         WrittenKind::SecurityPolicy => place.below_http || !faults.iter().all(security::is_about_requests),
         WrittenKind::EnvoyExtensionPolicy => place.below_http,
@@ -57,7 +58,8 @@ pub(super) fn apply(view: &View<'_>, place: Place<'_>, policy: &Written, above: 
     }
 }
 
-/// A policy that can't be merged with the one above it. Neither of them can be left out, so what it covers is closed.
+/// The result for a policy that can't be merged with its parent policy. Neither may be ignored, so its targets are
+/// closed.
 fn unmerged(policy: &Written, above: Option<&Written>, wrong: &str) -> Applied {
     let is_guard = policy.id.kind == WrittenKind::SecurityPolicy;
     let covered = if is_guard { Covered::Routes } else { Covered::HttpRoutes };
@@ -75,7 +77,7 @@ fn unmerged(policy: &Written, above: Option<&Written>, wrong: &str) -> Applied {
     }
 }
 
-/// The spec of a policy over that of the one above it, in the way that it asks for.
+/// Merges a policy's spec over its parent policy's spec, according to its `mergeType`.
 pub(crate) fn merge(above: &Value, own: &Value) -> Result<Value, String> {
     let mut merged = above.clone();
     let strategic = own.get("mergeType").and_then(Value::as_str) == Some("StrategicMerge");

@@ -1,4 +1,4 @@
-//! The policies attached to one object, by its name or its labels, from the oldest to the youngest.
+//! The policies attached to one object, by name or label selector, oldest first.
 
 use std::sync::Arc;
 
@@ -27,11 +27,11 @@ pub struct Holder<'h> {
 pub struct Attached<'a> {
     /// The policy.
     pub policy: &'a Arc<Written>,
-    /// The part of the object it is attached to; none for all of it.
+    /// The section it is attached to; `None` for the whole object.
     pub section: Option<&'a str>,
 }
 
-/// The policies attached to `holder`, from the oldest to the youngest, each once a place.
+/// The policies attached to `holder`, oldest first, each once per section.
 #[must_use]
 pub fn attached<'a>(view: &View<'a>, holder: Holder<'_>) -> Vec<Attached<'a>> {
     let mut found = by_name(view, holder.kind, holder.key);
@@ -43,7 +43,7 @@ pub fn attached<'a>(view: &View<'a>, holder: Holder<'_>) -> Vec<Attached<'a>> {
     in_order(found)
 }
 
-/// The policies that name an object, from the oldest to the youngest.
+/// The policies that target an object by name, oldest first.
 #[must_use]
 pub fn attached_by_name<'a>(view: &View<'a>, kind: TargetKind, key: &ObjectKey) -> Vec<Attached<'a>> {
     in_order(by_name(view, kind, key))
@@ -67,7 +67,8 @@ fn in_order(mut found: Vec<Attached<'_>>) -> Vec<Attached<'_>> {
     found
 }
 
-/// Whether a policy selects an object by its labels, and may. Beyond its own namespace it takes a ReferenceGrant.
+/// Whether a policy selects an object by label and is permitted to. Selecting across namespaces requires a
+/// ReferenceGrant.
 fn selects(view: &View<'_>, policy: &Written, target: &Target, holder: Holder<'_>) -> bool {
     let Target::Selected { kind, labels, namespaces } = target else { return false };
     let own = &*policy.id.key.namespace;
@@ -83,7 +84,7 @@ fn selects(view: &View<'_>, policy: &Written, target: &Target, holder: Holder<'_
         }
 }
 
-/// Whether a selector of the namespace `own` looks into `namespace`.
+/// Whether a target selector in namespace `own` includes `namespace`.
 fn looks_into(view: &View<'_>, own: &str, namespaces: Option<&TargetSelectorNamespaces>, namespace: &str) -> bool {
     let from = namespaces.and_then(|namespaces| namespaces.from.as_ref());
     match from {
@@ -96,8 +97,8 @@ fn looks_into(view: &View<'_>, own: &str, namespaces: Option<&TargetSelectorName
     }
 }
 
-/// Why the policy at `index` isn't in force where it is attached: the part it names isn't there, or an older one of its kind has
-/// the place. `target` is the object, in words.
+/// Why the policy at `index` isn't accepted at its target: the section doesn't exist, or an older policy of the same
+/// kind has the same target. `target` names the object in messages.
 #[must_use]
 pub fn refusal(
     attached: &[Attached<'_>],
@@ -118,7 +119,7 @@ pub fn refusal(
     Some(Diagnostic::new(path(), reason::CONFLICTED, message))
 }
 
-/// The policy of `kind` that counts for one part of an object, or for all of it: the oldest.
+/// The winning (oldest) policy of `kind` on one section of an object, or on the whole object.
 #[must_use]
 pub fn winner<'a>(attached: &[Attached<'a>], kind: WrittenKind, section: Option<&str>) -> Option<&'a Arc<Written>> {
     attached.iter().find(|it| it.policy.id.kind == kind && it.section == section).map(|it| it.policy)

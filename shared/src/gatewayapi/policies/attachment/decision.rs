@@ -1,4 +1,4 @@
-//! What was decided about policies, as values: their statuses and explanations are read off them.
+//! Policy decisions as data, from which statuses and explanations are derived.
 
 use crate::api::gateway_api::gateway::Gateway;
 use crate::api::gateway_api::references::ParentReference;
@@ -6,27 +6,27 @@ use crate::api::kubernetes::metadata::{Object, ObjectKey};
 use crate::api::written::WrittenId;
 use crate::diagnostic::Diagnostic;
 
-/// What became of one policy at one place it is attached to.
+/// The outcome for one policy at one ancestor.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PolicyDecision {
     /// The policy.
     pub policy: WrittenId,
-    /// The place: a Gateway or one of its listeners.
+    /// The ancestor: a Gateway or one of its listeners.
     pub ancestor: ParentReference,
-    /// Why it isn't accepted there; none where it is. Paths begin at the policy.
+    /// Why it isn't accepted there; empty if it is. Paths are relative to the policy.
     pub faults: Vec<Diagnostic>,
-    /// What has a policy of its own there, so that this one doesn't count for it, in words.
+    /// A message naming the targets whose own policies override this one there.
     pub overridden: Option<String>,
-    /// Which policies are merged there, in words.
+    /// A message naming the policies merged there.
     pub merged: Option<String>,
-    /// Whether this is about a part of a place whose own decision says that the policy is accepted.
+    /// Whether this covers only part of an ancestor, whose own decision reports that the policy is accepted.
     pub is_partial: bool,
-    /// What has to be known although it is accepted. The reasons are those of the condition `Warning`.
+    /// Warnings about an accepted policy. Their reasons are those of the `Warning` condition.
     pub warnings: Vec<Diagnostic>,
 }
 
 impl PolicyDecision {
-    /// One with nothing to say but that the policy is accepted.
+    /// A decision that accepts the policy, with nothing else to report.
     #[must_use]
     pub const fn accepted(policy: WrittenId, ancestor: ParentReference) -> Self {
         Self {
@@ -41,12 +41,12 @@ impl PolicyDecision {
     }
 }
 
-/// Puts decisions in the order of their policies, those about one policy as they were.
+/// Stably sorts decisions by policy.
 pub(in crate::gatewayapi) fn sort(decisions: &mut [PolicyDecision]) {
     decisions.sort_by(|one, other| one.policy.cmp(&other.policy));
 }
 
-/// Those about one policy, of decisions in the order of their policies.
+/// The decisions about one policy. `decisions` must be sorted by policy.
 #[must_use]
 pub fn about<'d>(decisions: &'d [PolicyDecision], policy: &WrittenId) -> &'d [PolicyDecision] {
     let (_, from) = decisions.split_at(decisions.partition_point(|it| it.policy < *policy));
@@ -54,7 +54,7 @@ pub fn about<'d>(decisions: &'d [PolicyDecision], policy: &WrittenId) -> &'d [Po
     about
 }
 
-/// A Gateway, class or ListenerSet, or a part of it, as statuses of policies name it.
+/// The `ancestorRef` of a Gateway, GatewayClass or ListenerSet, or of one of its sections.
 #[must_use]
 pub fn ancestor(kind: &str, key: &ObjectKey, section: Option<&str>) -> ParentReference {
     ParentReference {
@@ -69,10 +69,10 @@ pub fn ancestor(kind: &str, key: &ObjectKey, section: Option<&str>) -> ParentRef
 
 /// Reasons why a policy isn't attached.
 pub mod reason {
-    /// An older policy has the place.
+    /// An older policy has the same target.
     pub const CONFLICTED: &str = "Conflicted";
-    /// The place isn't there.
+    /// The target doesn't exist.
     pub const TARGET_NOT_FOUND: &str = "TargetNotFound";
-    /// A field that has a successor is set.
+    /// A deprecated field is set.
     pub const DEPRECATED_FIELD: &str = "DeprecatedField";
 }

@@ -1,4 +1,4 @@
-//! The one table of fields that have a successor, and what is said of a policy that uses them.
+//! The single table of deprecated fields, and the warnings for policies that use them.
 
 use serde_json::Value;
 
@@ -6,7 +6,7 @@ use crate::api::written::{Written, WrittenKind};
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::gatewayapi::policies::attachment::decision::reason;
 
-/// A kind, a field below `spec` as a JSON pointer, and what is there instead.
+/// Policy kind, deprecated field (a JSON pointer below `spec`), and its replacement.
 const DEPRECATED: &[(WrittenKind, &str, &str)] = &[
     (WrittenKind::ClientTrafficPolicy, "/enableProxyProtocol", "proxyProtocol"),
     (WrittenKind::ClientTrafficPolicy, "/headers/preserveXRequestID", "headers.requestID"),
@@ -19,7 +19,7 @@ const DEPRECATED: &[(WrittenKind, &str, &str)] = &[
 /// `false` is its default, which an API server may have filled in.
 const OPTIONAL: &str = "/tls/clientValidation/optional";
 
-/// What has to be known of a policy that is in force: it uses fields that have a successor.
+/// Warnings about the deprecated fields that an accepted policy uses.
 pub(in crate::gatewayapi::policies) fn warnings(policy: &Written) -> Vec<Diagnostic> {
     let of_kind = DEPRECATED.iter().filter(|(kind, ..)| *kind == policy.id.kind);
     let fields = of_kind.map(|(_, field, instead)| (*field, *instead)).chain([("/targetRef", "targetRefs")]);

@@ -1,4 +1,4 @@
-//! From the policies on an object and above it to what counts there, the same way for every kind.
+//! Policy attachment and precedence: which policies apply to an object, resolved the same way for every kind.
 
 pub mod applied;
 pub(crate) mod apply;

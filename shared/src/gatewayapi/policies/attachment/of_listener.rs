@@ -1,4 +1,4 @@
-//! What policies on a Gateway, on a ListenerSet or on a listener mean for routes that have none of their own.
+//! Policies on a Gateway, ListenerSet or listener, as inherited by routes that have none of their own.
 
 use std::sync::Arc;
 
@@ -15,16 +15,16 @@ use crate::gatewayapi::policies::attachment::decision::PolicyDecision;
 use crate::gatewayapi::policies::attachment::deprecated;
 use crate::gatewayapi::policies::attachment::source::Place;
 
-/// The policies about routes on one Gateway or ListenerSet.
+/// The route-level policies attached to one Gateway or ListenerSet.
 #[derive(Debug)]
 pub(in crate::gatewayapi) struct OfListeners<'p, 'a> {
     pub(in crate::gatewayapi) parent: &'p ListenerParent<'a>,
-    /// Those that have their place, with the place.
+    /// The winning policies, each with its section.
     above: Vec<(Option<&'a str>, Above)>,
 }
 
 impl<'p, 'a> OfListeners<'p, 'a> {
-    /// Reads them for the Gateway that they stand on, or that their ListenerSet adds to.
+    /// Translates them for the Gateway that they, or their ListenerSet, are attached to.
     pub(in crate::gatewayapi) fn new(
         view: &View<'_>,
         parent: &'p ListenerParent<'a>,
@@ -43,8 +43,8 @@ impl<'p, 'a> OfListeners<'p, 'a> {
         Self { parent, above: above.collect() }
     }
 
-    /// What counts for the routes of `listener`: of each kind the policy on it, or else the one on all listeners of its parent,
-    /// or else, for a ListenerSet, the one on the whole Gateway.
+    /// The policies that the routes of `listener` inherit. For each kind: the policy on the listener, else the one on
+    /// its whole parent, else (for a ListenerSet) the one on the whole Gateway.
     pub(in crate::gatewayapi) fn above(&self, listener: &str, gateway: Option<&Self>) -> Vec<Above> {
         let one = |kind: WrittenKind| {
             let at = |place: &Self, section: Option<&str>| {
@@ -62,8 +62,8 @@ impl<'p, 'a> OfListeners<'p, 'a> {
         whole.find(|above| above.policy.id.kind == WrittenKind::BackendTrafficPolicy).cloned()
     }
 
-    /// Whether a policy on `listener`, or on its ListenerSet, says how its backends are spoken to: they aren't those of the whole
-    /// Gateway then.
+    /// Whether a policy on `listener`, or on its ListenerSet, has cluster settings, so that its clusters differ from
+    /// the Gateway-wide ones.
     pub(in crate::gatewayapi) fn shape_clusters_of(&self, listener: &str) -> bool {
         let of_set = self.parent.name.kind == ParentKind::ListenerSet;
         let on = |kind: WrittenKind| {
@@ -74,8 +74,8 @@ impl<'p, 'a> OfListeners<'p, 'a> {
             || on(WrittenKind::ClientTrafficPolicy).is_some_and(|policy| policy.spec.get("http1").is_some())
     }
 
-    /// What became of each policy at its place, given the listeners of the Gateway. What routes below it have of their own, its
-    /// status finds.
+    /// The decision for each policy at its target, given the Gateway's listeners. Overrides by route policies are added
+    /// later, when the status is built.
     pub(in crate::gatewayapi) fn decisions(
         &self,
         listeners: &[ListenerContext],

@@ -1,4 +1,4 @@
-//! The policies of one route: which of them count for which of its rules at a listener, and what became of each.
+//! The policies of one route: which apply to each rule at a listener, and the decision for each policy.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -27,28 +27,28 @@ pub struct OfRoute<'v, 'a> {
     kind: RouteKind,
     key: &'v ObjectKey,
     attached: Vec<Attached<'a>>,
-    /// What was applied so far: most rules and listeners get the same.
+    /// Cache of translated policies: most rules and listeners share the same ones.
     applied: RefCell<Vec<(Option<ObjectKey>, Arc<Applied>)>>,
 }
 
-/// What the policies of a route make of its rules at one listener.
+/// The effect of a route's policies on its rules at one listener.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AtListener {
-    /// For each rule the policies that count for it; empty where no rule has any.
+    /// The policies that apply to each rule; empty if no rule has any.
     pub rules: Vec<Vec<Arc<Applied>>>,
     /// The rules that are closed, in order.
     pub closed: Vec<ClosedRule>,
 }
 
 impl<'v, 'a> OfRoute<'v, 'a> {
-    /// Looks them up.
+    /// Looks up the policies attached to the route.
     #[must_use]
     pub fn find(view: &'v View<'a>, kind: RouteKind, key: &'v ObjectKey, labels: &Labels) -> Self {
         let attached = attached(view, Holder { kind: target_kind(kind), key, labels });
         Self { view, kind, key, attached, applied: RefCell::default() }
     }
 
-    /// What becomes of the rules at a listener; `names` are those of all rules.
+    /// The effect on the rules at a listener; `names` are the names of all rules.
     #[must_use]
     pub fn at(
         &self,
@@ -67,8 +67,8 @@ impl<'v, 'a> OfRoute<'v, 'a> {
         AtListener { closed: closed.collect(), rules }
     }
 
-    /// The policies that count for the rule `name`: of each kind the most specific one. Below HTTP those of the listener fill
-    /// in what it doesn't say.
+    /// The policies that apply to the rule `name`: the most specific of each kind. For non-HTTP routes, the listener's
+    /// policies fill in unset fields.
     fn counting(
         &self,
         name: Option<&str>,
@@ -104,7 +104,7 @@ impl<'v, 'a> OfRoute<'v, 'a> {
         counting
     }
 
-    /// How policies want backends to be reached under `parent`, at `section` of it where the route names one.
+    /// The `routingType` that policies set under `parent`, at `section` if the route names one.
     #[must_use]
     pub fn routing(
         &self,
@@ -121,7 +121,7 @@ impl<'v, 'a> OfRoute<'v, 'a> {
         let of = |name: Option<&str>| {
             let own = name.and_then(|name| winner(&self.attached, kind, Some(name)));
             match own.or_else(|| winner(&self.attached, kind, None)) {
-                // One that isn't merged leaves nothing to those above it.
+                // An unmerged policy inherits nothing from its parent policies.
                 Some(own) => routing_type(own).or_else(|| above.filter(|_| is_merged(own))),
                 None => above,
             }
@@ -131,7 +131,7 @@ impl<'v, 'a> OfRoute<'v, 'a> {
         Routing { rules: if rules.iter().all(|it| *it == route) { Vec::new() } else { rules }, route, default }
     }
 
-    /// How the policy on a whole ListenerSet wants backends to be reached.
+    /// The `routingType` of the policy on a whole ListenerSet.
     fn routing_of_set(&self, gateway: &GatewayContext, parent: &Parent) -> Option<RoutingType> {
         if parent.kind != ParentKind::ListenerSet {
             return None;
@@ -141,7 +141,7 @@ impl<'v, 'a> OfRoute<'v, 'a> {
         routing_type(winner(&attached(self.view, holder), WrittenKind::BackendTrafficPolicy, None)?)
     }
 
-    /// A policy merged with the one above it, made once for each Gateway.
+    /// Translates a policy merged with its parent policy, cached per Gateway.
     fn apply(&self, gateway: Option<&GatewayContext>, policy: &Written, above: Option<&Written>) -> Arc<Applied> {
         let place = gateway.map(|context| context.gateway.key());
         let mut applied = self.applied.borrow_mut();
@@ -156,17 +156,18 @@ impl<'v, 'a> OfRoute<'v, 'a> {
         new
     }
 
-    /// What closes the rule `name`.
+    /// Why the rule `name` is closed, if it is.
     fn closing(&self, name: Option<&str>, applied: &[Arc<Applied>], listener: &ListenerContext) -> Option<Closing> {
         if !self.kind.is_http() {
             return self.closing_below_http(name, applied, listener);
         }
-        // What is said of the listener as a whole comes first.
+        // A closing of the whole listener takes precedence.
         let of_listener = listener.closing_routes.first();
         of_listener.cloned().or_else(|| applied.iter().find_map(|applied| applied.closing_at(&listener.geo_ip)))
     }
 
-    /// Below HTTP all policies add up. Those of a listener count where they are about more than HTTP.
+    /// For non-HTTP routes, any policy can close the rule. A listener's policies do so only if their closing isn't
+    /// limited to HTTP.
     fn closing_below_http(
         &self,
         name: Option<&str>,
@@ -182,8 +183,8 @@ impl<'v, 'a> OfRoute<'v, 'a> {
         own.chain(above.filter(|closing| closing.covered == Covered::Routes)).chain(datagrams).next()
     }
 
-    /// What became of each policy under each parent. `names` are those of all rules, `listeners` gives a listener by its name in
-    /// the IR.
+    /// The decision for each policy under each parent. `names` are the names of all rules; `listeners` looks up a
+    /// listener by its IR name.
     #[must_use]
     pub fn decisions<'l>(
         &self,
@@ -207,7 +208,7 @@ impl<'v, 'a> OfRoute<'v, 'a> {
                 let place = named.ancestor(parent.parent.section_name.as_deref());
                 let mut decision = PolicyDecision::accepted(policy.id.clone(), place);
                 decision.faults.extend(refusal.clone());
-                // Below HTTP a guard has to be right by itself.
+                // On a non-HTTP route, a SecurityPolicy must be valid even without merging.
                 let stands_alone = !self.kind.is_http() && policy.id.kind == WrittenKind::SecurityPolicy;
                 let by_itself = !is_merged(policy) || stands_alone;
                 if refusal.is_none() && by_itself {
@@ -248,7 +249,7 @@ impl<'v, 'a> OfRoute<'v, 'a> {
         decisions
     }
 
-    /// The rules that have a policy of `kind` of their own, in words.
+    /// A message naming the rules that have their own policy of `kind`.
     fn overriding(&self, kind: WrittenKind, is_there: &impl Fn(&str) -> bool) -> Option<String> {
         let own = self.attached.iter().filter(|it| it.policy.id.kind == kind).filter_map(|it| it.section);
         let own: Vec<&str> = own.filter(|section| is_there(section)).collect();
@@ -256,7 +257,7 @@ impl<'v, 'a> OfRoute<'v, 'a> {
     }
 }
 
-/// A route as what a policy is attached to.
+/// The policy target kind for a route kind.
 #[must_use]
 pub const fn target_kind(kind: RouteKind) -> TargetKind {
     match kind {

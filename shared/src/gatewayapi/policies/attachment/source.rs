@@ -1,4 +1,4 @@
-//! What a policy is read from: its own words, those of the policy above it, and the Gateway that it is read for.
+//! The input for translating a policy: its spec, its parent policy's spec, and the Gateway it is translated for.
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -9,19 +9,19 @@ use crate::api::written::Written;
 use crate::gatewayapi::fleets::fleet::GatewayContext;
 use crate::gatewayapi::policies::attachment::spec::Spec;
 
-/// The Gateway that a policy is read for: backends are found as it finds them.
+/// The Gateway that a policy is translated for, which determines how backends are resolved.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::gatewayapi) struct Place<'p> {
-    /// The Gateway; none where only faults are wanted.
+    /// The Gateway; `None` if only faults are needed.
     pub(in crate::gatewayapi) gateway: Option<&'p Gateway>,
     /// Its effective EnvoyProxy.
     pub(in crate::gatewayapi) envoy_proxy: Option<&'p EnvoyProxy>,
-    /// Whether it is for a route that knows connections alone, not what is sent on them.
+    /// Whether it is for a TLS, TCP or UDP route.
     pub(in crate::gatewayapi) below_http: bool,
 }
 
 impl<'p> Place<'p> {
-    /// The Gateway as routes see it.
+    /// The place for a Gateway's route-facing context.
     pub(in crate::gatewayapi) fn of(context: Option<&'p GatewayContext>, below_http: bool) -> Self {
         Self {
             gateway: context.map(|context| &*context.gateway),
@@ -36,27 +36,28 @@ impl<'p> Place<'p> {
 pub(in crate::gatewayapi) struct Source<'s> {
     /// The policy.
     pub(in crate::gatewayapi) policy: &'s Written,
-    /// The one it is merged with: the closest above it.
+    /// The closest parent policy, if the two are merged.
     pub(in crate::gatewayapi) above: Option<&'s Written>,
-    /// What both come to.
+    /// The merged spec.
     pub(in crate::gatewayapi) spec: &'s Value,
-    /// What it is read for.
+    /// The Gateway it is translated for.
     pub(in crate::gatewayapi) place: Place<'s>,
 }
 
 impl<'s> Source<'s> {
-    /// Reads what both ask for.
+    /// Parses the merged spec.
     pub(in crate::gatewayapi) fn read<T: DeserializeOwned + Default>(&self) -> Spec<T> {
         let above = self.above.map_or(&[][..], |above| &above.refusals);
         Spec::read(self.spec).refused(above).refused(&self.policy.refusals)
     }
 
-    /// Whose words `field` of the spec (`oidc/provider`) are: references in it are seen from that policy's namespace.
+    /// The policy that set `field` of the spec (e.g. `oidc/provider`). References in that field resolve from that
+    /// policy's namespace.
     pub(in crate::gatewayapi) fn owner(&self, field: &str) -> &'s Written {
         self.owner_of_any(&[field])
     }
 
-    /// The same for a field that has several forms.
+    /// Like `owner`, for a field that has several alternative forms.
     pub(in crate::gatewayapi) fn owner_of_any(&self, fields: &[&str]) -> &'s Written {
         let has = |field: &&str| self.policy.spec.pointer(&format!("/{field}")).is_some();
         if fields.iter().any(has) { self.policy } else { self.above.unwrap_or(self.policy) }

@@ -1,4 +1,5 @@
-//! What a policy asks for, as its type. A field that can't be read is a fault with its path, and takes no other with it.
+//! Parses a policy's spec into its type. An unparsable field becomes a fault with its path and doesn't affect other
+//! fields.
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -11,26 +12,26 @@ use crate::reading::{Step, read_noting};
 /// The reason of a policy whose values can't be used.
 pub const INVALID: &str = "Invalid";
 
-/// So many fields that can't be read are named before a policy is given up as a whole.
+/// How many unparsable fields are reported before the whole policy is given up on.
 const MOST_FAULTS: usize = 32;
 
-/// The `spec` of a policy, or of what several come to when they are merged.
+/// The `spec` of a policy, or the merged spec of several.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Spec<T> {
-    /// What could be read.
+    /// The fields that could be parsed.
     pub value: T,
-    /// What couldn't, and fields nobody knows: what they ask for can't be done.
+    /// Unparsable and unknown fields, which can't be enforced.
     pub faults: Vec<Diagnostic>,
 }
 
 impl<T: DeserializeOwned + Default> Spec<T> {
-    /// Reads what a policy asks for. What a cluster would refuse it for is a fault, too.
+    /// Parses a policy's spec. Validation errors that an API server would reject it for are faults too.
     #[must_use]
     pub fn of(policy: &Written) -> Self {
         Self::read(&policy.spec).refused(&policy.refusals)
     }
 
-    /// The same with these refusals, whose words are better than ours about the same field.
+    /// Adds these validation errors. Their messages are better, so they replace our faults about the same field.
     #[must_use]
     pub(super) fn refused(mut self, refusals: &[Refusal]) -> Self {
         self.faults.retain(|fault| refusals.iter().all(|refusal| refusal.path != fault.path.to_string()));
@@ -38,7 +39,7 @@ impl<T: DeserializeOwned + Default> Spec<T> {
         self
     }
 
-    /// Reads what was written.
+    /// Parses a raw spec.
     #[must_use]
     pub fn read(written: &Value) -> Self {
         let mut written = written.clone();
@@ -62,13 +63,13 @@ impl<T: DeserializeOwned + Default> Spec<T> {
     }
 }
 
-/// What a cluster would refuse a policy for, as a fault of it.
+/// Converts an API server validation error into a fault of the policy.
 pub(in crate::gatewayapi::policies) fn refused(refusal: &Refusal) -> Diagnostic {
     let Refusal { path, message } = refusal;
     Diagnostic::new(FieldPath::field(path.as_str()), INVALID, message.as_str())
 }
 
-/// A fault of what `steps` below `spec` lead to.
+/// A fault of the field at `steps` below `spec`.
 pub(in crate::gatewayapi::policies) fn fault(steps: &[Step], message: String) -> Diagnostic {
     Diagnostic::new(path(steps), INVALID, message)
 }
@@ -89,7 +90,7 @@ fn path(steps: &[Step]) -> FieldPath {
     path.within("spec")
 }
 
-/// Takes the field or item at the end of `steps` out; says whether there was one.
+/// Removes the field or item at `steps`; returns whether it existed.
 fn forget(value: &mut Value, steps: &[Step]) -> bool {
     let Some((last, parents)) = steps.split_last() else { return false };
     let parent = parents.iter().try_fold(value, |place, step| match step {

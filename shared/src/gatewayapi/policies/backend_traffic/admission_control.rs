@@ -1,4 +1,4 @@
-//! Requests refused while too many fail.
+//! Admission control: rejects requests while the failure rate is too high.
 
 use crate::api::backend_traffic_policy::admission_control::{
     AdmissionControl as Spec, AdmissionControlSuccessCriteria as CriteriaSpec, GrpcSuccessCriteria as GrpcSpec,

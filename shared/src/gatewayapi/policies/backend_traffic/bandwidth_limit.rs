@@ -1,4 +1,4 @@
-//! How many bytes are let through, in KiB a second, which is how Envoy counts.
+//! Bandwidth limits, converted to Envoy's unit of KiB per second.
 
 use crate::api::backend_traffic_policy::bandwidth_limit::{
     BandwidthLimitRequestConfig, BandwidthLimitResponseConfig, BandwidthLimitResponseTrailers as TrailersSpec,

@@ -4,8 +4,8 @@ use crate::api::backend_traffic_policy::compression::{Compression as Spec, Compr
 use crate::gatewayapi::policies::cluster_settings::Faults;
 use crate::ir::traffic::compression::Compression;
 
-/// Compressors in the order of preference. `compressor` wins over its deprecated form, and there one counts only with the
-/// options of its type, be they empty.
+/// Compressors in order of preference. `compressor` takes precedence over the deprecated `compression`; its entries
+/// apply only if they set the options of their type, even empty ones.
 pub(super) fn compressions(deprecated: &[Spec], compressor: &[Spec], faults: &mut Faults<'_>) -> Vec<Compression> {
     let (field, specs) = if compressor.is_empty() { ("compression", deprecated) } else { ("compressor", compressor) };
     let counts = |spec: &Spec| {

@@ -1,4 +1,4 @@
-//! What a BackendTrafficPolicy does to the routes it counts for.
+//! Applies a BackendTrafficPolicy to routes.
 
 use std::sync::Arc;
 
@@ -10,20 +10,20 @@ use crate::ir::route::http::HttpRoute;
 use crate::ir::traffic::TrafficFeatures;
 use crate::ir::traffic::timeout::HttpTimeout;
 
-/// Headers in which backends tell how busy they are, which are for the proxy.
+/// Headers in which backends report their load, meant only for the proxy.
 const LOAD_HEADERS: [&str; 2] = ["endpoint-load-metrics", "endpoint-load-metrics-bin"];
 
-/// What it does to a rule.
+/// The translated settings for a rule.
 #[derive(Clone, Debug, PartialEq)]
 pub struct BackendTraffic {
-    /// What the IR has for it.
+    /// The settings in IR form.
     pub(super) features: Arc<TrafficFeatures>,
-    /// Whether backends are spoken to in the client's protocol.
+    /// Whether to use the client's protocol for backend connections.
     pub(super) use_client_protocol: Option<bool>,
 }
 
 impl BackendTraffic {
-    /// Puts it on a route.
+    /// Applies the settings to a route.
     pub(in crate::gatewayapi::policies) fn put_on(&self, route: &mut HttpRoute) {
         let utilization = self.features.cluster.load_balancer.as_ref().and_then(|it| it.backend_utilization.as_ref());
         if utilization.is_some_and(|utilization| utilization.keep_response_headers != Some(true)) {
@@ -38,7 +38,7 @@ impl BackendTraffic {
         route.traffic = Some(Arc::clone(&self.features));
     }
 
-    /// Gives the statistics of a route the name that the policy has for them, unless they have one.
+    /// Sets a route's stat name from the policy, unless it already has one.
     pub(in crate::gatewayapi::policies) fn name_statistics(&self, route: &mut HttpRoute) {
         if route.stat_name.is_none() {
             let name = telemetry::stat_name(self.features.telemetry.as_deref(), route.metadata.as_deref());
@@ -46,7 +46,7 @@ impl BackendTraffic {
         }
     }
 
-    /// Puts it on a cluster that several routes share. What is about one request stays with them.
+    /// Applies the settings to a cluster that several routes share. Per-request settings stay on the routes.
     pub(in crate::gatewayapi::policies) fn put_on_cluster(&self, cluster: &mut BackendCluster) {
         let mut traffic = self.features.cluster.clone();
         if let Some(http) = traffic.timeout.as_mut().and_then(|timeout| timeout.http.as_mut()) {
@@ -56,7 +56,7 @@ impl BackendTraffic {
         cluster.use_client_protocol = self.use_client_protocol;
     }
 
-    /// Puts what isn't about HTTP on a route of connections, where nothing more specific has said it.
+    /// Applies the non-HTTP settings to a TCP route, except those that a more specific policy has set.
     pub(in crate::gatewayapi::policies) fn put_on_tcp(&self, route: &mut TcpRoute) {
         let cluster = &self.features.cluster;
         set(&mut route.load_balancer, cluster.load_balancer.as_ref());
@@ -71,7 +71,7 @@ impl BackendTraffic {
         set(&mut route.stat_name, name.as_ref());
     }
 
-    /// The same for a route of datagrams.
+    /// Like `put_on_tcp`, for a UDP route.
     pub(in crate::gatewayapi::policies) fn put_on_udp(&self, route: &mut UdpRoute) {
         set(&mut route.load_balancer, self.features.cluster.load_balancer.as_ref());
         set(&mut route.dns, self.features.cluster.dns.as_ref());

@@ -1,4 +1,4 @@
-//! Faults made on purpose.
+//! Fault injection: delays and aborts.
 
 use crate::api::backend_traffic_policy::fault_injection::{
     FaultInjection as Spec, FaultInjectionAbort as AbortSpec, FaultInjectionDelay as DelaySpec,

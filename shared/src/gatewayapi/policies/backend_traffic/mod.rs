@@ -1,4 +1,4 @@
-//! BackendTrafficPolicy: how backends are spoken to, and limits of requests on their way.
+//! BackendTrafficPolicy: backend connection settings and request limits.
 
 mod admission_control;
 mod bandwidth_limit;
@@ -32,7 +32,7 @@ use crate::ir::traffic::TrafficFeatures;
 use crate::ir::traffic::rate_limit::RateLimit;
 use crate::names::PROXY_SECRET;
 
-/// What a policy asks for, and what is wrong with it.
+/// Translates a policy, returning its settings and its faults.
 pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> (BackendTraffic, Vec<Diagnostic>) {
     let Spec { value: spec, mut faults } = source.read::<BackendTrafficPolicySpec>();
     let BackendTrafficPolicySpec {
@@ -50,7 +50,7 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> (BackendTraffic, V
         dns,
         http2,
         merge_type,
-        // Its rules are counted by the name of the policy that has them.
+        // Translated separately: its rules are named after the policy that defines them.
         rate_limit: _,
         bandwidth_limit,
         fault_injection,
@@ -62,7 +62,7 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> (BackendTraffic, V
         http_upgrade,
         request_buffer,
         telemetry,
-        // It decides how backends are found.
+        // Used when backends are resolved.
         routing_type: _,
     } = spec;
     let settings = ClusterSettings {
@@ -115,7 +115,7 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> (BackendTraffic, V
     (BackendTraffic { features: Arc::new(features), use_client_protocol }, faults)
 }
 
-/// What there has to be before anybody counts for all proxies, and isn't.
+/// The missing prerequisite for global rate limiting, if any.
 fn missing_service(view: &View<'_>) -> Option<String> {
     let Config { rate_limit_service, running_on_host, serving, controller_namespace, .. } = view.config();
     if rate_limit_service.is_none() {
@@ -130,15 +130,15 @@ fn missing_service(view: &View<'_>) -> Option<String> {
     })
 }
 
-/// The limits of a policy and of the one it is merged with, each under its own name. What both come to has to be right, and
-/// is what counts where one of them by itself isn't.
+/// The rate limits of a policy and of the parent it is merged with, each named after its own policy. The merged spec
+/// must be valid, and is used instead if either policy is invalid by itself.
 fn rate_limit(
     view: &View<'_>,
     source: &Source<'_>,
     merge_type: Option<MergeType>,
 ) -> Result<Option<RateLimit>, Diagnostic> {
     let read = |spec: &Value, owner: &Written| {
-        // What can't be read is told of the whole spec.
+        // Parse errors are already reported for the whole spec.
         let spec = spec.get("rateLimit").map(|spec| Spec::<RateLimitSpec>::read(spec).value);
         spec.map(|spec| rate_limit::rate_limit(&spec, &owner.id.key, view.config().strict, || missing_service(view)))
             .transpose()

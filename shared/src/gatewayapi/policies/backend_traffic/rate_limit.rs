@@ -1,4 +1,4 @@
-//! How many requests are let through: counted by each proxy, by the rate limit service for all of them, or both.
+//! Rate limits: local (per proxy), global (through the rate limit service), or both.
 
 use crate::api::backend_traffic_policy::rate_limit::{
     GlobalRateLimit as GlobalSpec, LocalRateLimit as LocalSpec, RateLimitCost as CostSpec, RateLimitCostMetadata,
@@ -21,10 +21,11 @@ use crate::values::{RegularExpression, SubstitutionFormat};
 /// The most that a request may cost.
 const HIGHEST_COST: u64 = 1_000_000_000;
 
-/// The limits of the policy `owner`, by whose name its rules are counted. `missing` says what of the rate limit service is.
+/// The rate limits of the policy `owner`, which its rules are named after. `missing` returns the missing prerequisite
+/// of the rate limit service, if any.
 ///
 /// # Errors
-/// The first thing that can't be done. Its path begins at the policy's `spec`.
+/// The first invalid setting. Its path is relative to the policy's `spec`.
 pub(super) fn rate_limit(
     spec: &RateLimitSpec,
     owner: &ObjectKey,
@@ -53,8 +54,8 @@ pub(super) fn rate_limit(
     })
 }
 
-/// The limits of a policy that is merged with the one above it. `items` tells whether rules of both count, or those of the
-/// policy alone where it has any.
+/// Merges a policy's rate limits with its parent policy's. If `items`, the rules of both apply; otherwise the policy's
+/// own rules, if it has any, replace the parent's.
 pub(super) fn merged(above: RateLimit, own: RateLimit, items: bool) -> Result<RateLimit, Diagnostic> {
     let rules = |above: Vec<RateLimitRule>, mut own: Vec<RateLimitRule>| {
         if items || own.is_empty() {
@@ -91,7 +92,7 @@ fn global(spec: &GlobalSpec, owner: &ObjectKey, strict: bool) -> Result<GlobalRa
     Ok(GlobalRateLimit { rules })
 }
 
-/// The rule without selectors is for what no other matches; without one such requests aren't limited.
+/// The rule without selectors is the default for requests that no other rule matches; without it they are unlimited.
 fn local(spec: &LocalSpec, owner: &ObjectKey, strict: bool) -> Result<LocalRateLimit, Diagnostic> {
     let LocalSpec { rules } = spec;
     let mut default = None;
@@ -121,7 +122,7 @@ fn local(spec: &LocalSpec, owner: &ObjectKey, strict: bool) -> Result<LocalRateL
     Ok(made)
 }
 
-/// Proxies refill all counters in the rhythm of the default's.
+/// Envoy refills all token buckets at the default limit's interval, so each rule's unit must be a multiple of it.
 fn check_units(limit: &LocalRateLimit) -> Result<(), Diagnostic> {
     let default = limit.default.seconds().unwrap_or_default();
     let fits = |rule: &RateLimitRule| rule.limit.seconds().is_some_and(|unit| default != 0 && unit % default == 0);
@@ -184,7 +185,7 @@ fn cost(spec: &RateLimitCostSpecifier) -> Result<RateLimitCost, Diagnostic> {
     Ok(RateLimitCost { number: *number, format: format.transpose()? })
 }
 
-/// Adds the conditions of one selector; a request must meet those of all.
+/// Adds the conditions of one selector; a request must match all selectors.
 fn select(spec: &RateLimitSelectCondition, strict: bool, made: &mut RateLimitRule) -> Result<(), Diagnostic> {
     let RateLimitSelectCondition { headers, methods, path, source_cidr, query_params } = spec;
     if headers.is_empty() && methods.is_empty() && path.is_none() && source_cidr.is_none() && query_params.is_empty() {
@@ -245,7 +246,7 @@ fn query_parameter(spec: &RateLimitQueryParamMatch) -> Result<StringMatch, Strin
 enum Comparison {
     Exact,
     Expression,
-    /// Each value counts on its own.
+    /// Each distinct value has its own counter.
     Distinct,
 }
 

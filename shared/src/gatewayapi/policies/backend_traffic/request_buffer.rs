@@ -1,4 +1,4 @@
-//! Requests read whole before they go on.
+//! Request buffering: requests are read in full before they are forwarded.
 
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 

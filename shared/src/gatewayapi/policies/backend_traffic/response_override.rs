@@ -1,4 +1,4 @@
-//! Responses replaced by others.
+//! Response overrides: custom responses and redirects that replace matching responses.
 
 use crate::api::backend_traffic_policy::response_override::{
     CustomRedirect, CustomResponse as ResponseSpec, CustomResponseMatch as MatchSpec, ResponseOverride as Spec,
@@ -19,13 +19,14 @@ use crate::ir::traffic::response_override::{
     CustomResponseMatch, ResponseOverride, ResponseOverrideRule, StatusCodeMatch, StatusCodeRange,
 };
 
-/// Statuses that Envoy answers with.
+/// The status codes that Envoy can respond with.
 const STATUSES: std::ops::RangeInclusive<i64> = 200..=599;
 
-/// The rules of the policy `policy`. Bodies in ConfigMaps are beside `owner`, who wrote them.
+/// The override rules of `policy`. ConfigMaps with bodies are looked up in the namespace of `owner`, the policy that
+/// defines the rules.
 ///
 /// # Errors
-/// The first thing that can't be done. Its path begins at the policy's `spec`.
+/// The first invalid setting. Its path is relative to the policy's `spec`.
 pub(super) fn response_override(
     view: &View<'_>,
     specs: &[Spec],
@@ -101,7 +102,7 @@ fn response(view: &View<'_>, spec: &ResponseSpec, namespace: &str) -> Result<Cus
         .transpose()?
         .flatten()
         .unwrap_or_default();
-    // Envoy fills in commands in headers.
+    // Envoy expands command operators in header values.
     if let Some(content_type) = content_type.as_ref().filter(|it| !it.is_empty()) {
         header_value("Content-Type", content_type).map_err(|message| invalid("contentType", message))?;
     }

@@ -8,7 +8,7 @@ use crate::ir::metadata::ResourceMetadata;
 use crate::ir::traffic::telemetry::{BackendMetrics, BackendTelemetry, BackendTracing};
 use crate::values::substitution_format::check_log_format;
 
-/// What can stand in the name of a route's statistics.
+/// The placeholders allowed in a route's stat name.
 const COMMANDS: [&str; 4] = ["%ROUTE_NAME%", "%ROUTE_NAMESPACE%", "%ROUTE_KIND%", "%ROUTE_RULE_NAME%"];
 
 pub(super) fn telemetry(spec: &Spec, faults: &mut Faults<'_>) -> BackendTelemetry {
@@ -62,7 +62,7 @@ fn tracing(spec: &TracingSpec, faults: &mut Faults<'_>) -> BackendTracing {
     }
 }
 
-/// The name that statistics of one rule go by.
+/// The stat name for one rule.
 pub(super) fn stat_name(telemetry: Option<&BackendTelemetry>, of: Option<&ResourceMetadata>) -> Option<String> {
     let pattern = telemetry?.metrics.as_ref()?.route_stat_name.as_deref().filter(|name| !name.is_empty())?;
     let ResourceMetadata { kind, name, namespace, section_name, .. } = of?;

@@ -1,4 +1,4 @@
-//! Upgrades of HTTP that are allowed.
+//! Allowed HTTP upgrades.
 
 use crate::api::backend_traffic_policy::{ConnectConfig as ConnectSpec, ProtocolUpgradeConfig as Spec};
 use crate::gatewayapi::policies::cluster_settings::Faults;

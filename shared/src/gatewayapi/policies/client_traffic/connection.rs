@@ -1,4 +1,4 @@
-//! Connections of clients, whatever they carry: keep-alive, limits, buffers, time-outs, PROXY protocol.
+//! Protocol-independent settings for client connections: keepalive, limits, buffers, timeouts, PROXY protocol.
 
 use crate::api::client_traffic_policy::ClientTrafficPolicySpec;
 use crate::api::client_traffic_policy::connection::{
@@ -24,7 +24,7 @@ pub(super) struct Common {
 }
 
 impl Common {
-    /// Puts it on a listener.
+    /// Applies the settings to a listener.
     pub(super) fn put_on(self, made: &mut Frame) {
         let (keepalive, connection, proxy_protocol, timeout) = match made {
             Frame::Http(it) => (&mut it.tcp_keepalive, &mut it.connection, &mut it.proxy_protocol, &mut it.timeout),
@@ -36,7 +36,7 @@ impl Common {
     }
 }
 
-/// Reads it.
+/// Translates the settings common to HTTP and TCP listeners.
 pub(super) fn common(spec: &ClientTrafficPolicySpec, strict: bool, faults: &mut Vec<Diagnostic>) -> Common {
     let proxy_protocol = match &spec.proxy_protocol {
         Some(settings) => Some(ProxyProtocolSettings { optional: settings.optional == Some(true) }),

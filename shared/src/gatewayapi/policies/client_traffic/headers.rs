@@ -1,4 +1,4 @@
-//! What an HTTP listener does with headers, before anything else looks at them and after everything else has.
+//! Header settings of an HTTP listener, including early request and late response header mutation.
 
 use crate::api::client_traffic_policy::requests::{RequestIdAction, WithUnderscoresAction, XfccForwardMode};
 use crate::api::client_traffic_policy::{
@@ -14,7 +14,7 @@ use crate::ir::listener::http::HttpListener;
 use crate::ir::route::header::AddHeader;
 use crate::ir::route::string_match::StringMatch;
 
-/// Puts it on a listener.
+/// Applies the header settings to a listener.
 pub(super) fn put_on(written: Option<&Written>, made: &mut HttpListener, faults: &mut Vec<Diagnostic>) {
     let Some(written) = written else { return };
     let Written {
@@ -50,7 +50,7 @@ pub(super) fn put_on(written: Option<&Written>, made: &mut HttpListener, faults:
         .map(|strip_trailing_host_dot| HostSettings { strip_trailing_host_dot });
 }
 
-/// Parts of the certificate are written where the mode writes any.
+/// Certificate details are kept only in the modes that write them to the XFCC header.
 fn forwarded_certificate(written: &CertSpec) -> XForwardedClientCert {
     let CertSpec { mode, cert_details_to_add } = written;
     let mode = mode.unwrap_or(XfccForwardMode::Sanitize);
@@ -68,7 +68,7 @@ struct Changes {
     remove_on_match: Vec<StringMatch>,
 }
 
-/// The changes that `field` asks for. The first mention of a header counts; names are compared without case.
+/// The header mutations in `field`. The first entry for a header wins; names are case-insensitive.
 fn changes(field: &'static str, written: &EnvoyHttpHeaderFilter, faults: &mut Vec<Diagnostic>) -> Changes {
     let EnvoyHttpHeaderFilter { set, add, add_if_absent, remove, remove_on_match } = written;
     let mut refused = |fault: Diagnostic| faults.push(fault.within(field).within("headers").within("spec"));

@@ -1,5 +1,5 @@
-//! ClientTrafficPolicy: how a listener treats clients. The one on the listener counts, or else the one on its ListenerSet, or else
-//! the one on the whole Gateway; of several on one place the oldest.
+//! ClientTrafficPolicy: a listener's settings for clients. The policy on the listener wins, else the one on its
+//! ListenerSet, else the one on the whole Gateway; among policies with the same target, the oldest.
 
 mod connection;
 mod headers;
@@ -19,35 +19,35 @@ use crate::gatewayapi::policies::attachment::decision::PolicyDecision;
 use crate::gatewayapi::policies::attachment::deprecated;
 use crate::gatewayapi::policies::attachment::spec::{INVALID, Spec};
 
-/// The ClientTrafficPolicies of a fleet, and what is found out about them while its listeners are made.
+/// The ClientTrafficPolicies of a fleet, and the faults and warnings collected while its listeners are built.
 #[derive(Debug)]
 pub(in crate::gatewayapi) struct ClientTraffic<'p, 'a> {
     parents: &'p [ListenerParent<'a>],
     policies: Vec<Policy<'p, 'a>>,
 }
 
-/// A policy at one place.
+/// A policy at one target.
 #[derive(Debug)]
 struct Policy<'p, 'a> {
     parent: &'p ListenerParent<'a>,
-    /// Its place among all policies there.
+    /// Its index among all policies attached to the parent.
     index: usize,
     attached: &'p Attached<'a>,
     spec: Spec<ClientTrafficPolicySpec>,
-    /// What is wrong with it at the listeners it counts for.
+    /// Its faults at the listeners it applies to.
     faults: Vec<Diagnostic>,
     /// The listeners where HTTP/3 is left out because of it.
     without_http3: Vec<&'p str>,
 }
 
-/// Another listener whose clients can't be told apart from those of one without TLS.
+/// Another listener on the same port without TLS, whose clients Envoy can't distinguish.
 #[derive(Debug)]
 pub(in crate::gatewayapi) struct PortNeighbour<'p> {
     /// Its name in the IR.
     pub(in crate::gatewayapi) name: String,
-    /// What it stands in.
+    /// Its Gateway or ListenerSet.
     pub(in crate::gatewayapi) parent: &'p Parent,
-    /// Whether it is of the same Gateway.
+    /// Whether it belongs to the same Gateway.
     pub(in crate::gatewayapi) same_gateway: bool,
 }
 
@@ -69,13 +69,13 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
         Self { parents, policies: parents.iter().flat_map(of_parent).collect() }
     }
 
-    /// The policy that has a place: the oldest there.
+    /// The index of the winning (oldest) policy at a target.
     fn on(&self, parent: &ListenerParent<'_>, section: Option<&str>) -> Option<usize> {
         let is_there = |it: &Policy<'_, '_>| it.attached.section == section && it.parent.name == parent.name;
         self.policies.iter().position(is_there)
     }
 
-    /// The policies that a listener may get, the closest one first: at most one of each place.
+    /// The candidate policies for a listener, most specific first and at most one per target.
     fn closest(&self, parent: &ListenerParent<'_>, listener: &str) -> Vec<usize> {
         let is_gateway = |it: &&ListenerParent<'_>| {
             it.name.kind == ParentKind::Gateway && it.gateway_index == parent.gateway_index && it.name != parent.name
@@ -84,8 +84,8 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
         [self.on(parent, Some(listener)), self.on(parent, None), of_gateway].into_iter().flatten().collect()
     }
 
-    /// Puts the policy that counts for `listener` on what it became. What is returned closes the
-    /// listener's routes: the policy can't be enforced as it is written.
+    /// Applies the winning policy for `listener` to its IR listener. Returns a closing for the listener's routes if the
+    /// policy can't be enforced as written.
     pub(in crate::gatewayapi) fn put_on(
         &mut self,
         view: &View<'_>,
@@ -112,7 +112,7 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
         None
     }
 
-    /// What became of each policy at each place.
+    /// The decision for each policy at each target.
     pub(in crate::gatewayapi) fn decisions(self) -> impl Iterator<Item = PolicyDecision> {
         let overridden: Vec<Vec<&str>> = (0..self.policies.len()).map(|index| self.overriding(index)).collect();
         self.policies.into_iter().zip(overridden).map(|(policy, overridden)| {
@@ -132,7 +132,7 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
         })
     }
 
-    /// The listeners below the place of a policy that have a closer one.
+    /// The listeners under a policy's target where a more specific policy overrides it.
     fn overriding(&self, index: usize) -> Vec<&'p str> {
         let Some(policy) = self.policies.get(index) else { return Vec::new() };
         if policy.attached.section.is_some() || self.on(policy.parent, None) != Some(index) {
@@ -154,7 +154,7 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
 }
 
 impl<'p> Policy<'p, '_> {
-    /// Whether it is attached to another listener as well.
+    /// Whether it also applies to the listener `other`.
     fn covers(&self, other: &PortNeighbour<'_>) -> bool {
         self.attached.section.is_none()
             && match self.parent.name.kind {
@@ -163,7 +163,7 @@ impl<'p> Policy<'p, '_> {
             }
     }
 
-    /// Puts it on what `listener` became.
+    /// Applies it to the IR listener built for `listener`.
     fn put_on(&mut self, view: &View<'_>, listener: &'p str, made: &mut Frame) -> Option<Closing> {
         let policy = self.attached.policy;
         let mut faults = self.spec.faults.clone();
@@ -176,7 +176,7 @@ impl<'p> Policy<'p, '_> {
                 let validates = spec.tls.as_ref().is_some_and(|tls| tls.client_validation.is_some());
                 if spec.http3.is_some() && made.tls.is_some() {
                     if validates {
-                        // Envoy has no validation of clients over QUIC.
+                        // Envoy can't validate client certificates over QUIC.
                         self.without_http3.push(listener);
                     } else {
                         made.http3 = Some(crate::ir::listener::client_settings::Http3Settings {});
@@ -204,7 +204,7 @@ impl<'p> Policy<'p, '_> {
     }
 }
 
-/// What is said where HTTP/3 is left out.
+/// The warning for listeners where HTTP/3 is left out.
 fn left_out(without_http3: &[&str]) -> Option<Diagnostic> {
     let message = format!(
         "HTTP/3 isn't served on {}: Envoy can't validate certificates of clients over QUIC",

@@ -1,4 +1,4 @@
-//! What an HTTP listener does with requests beyond their headers: address of the client, paths, protocol versions.
+//! Request settings of an HTTP listener other than headers: client IP detection, paths, protocol versions.
 
 use crate::api::client_traffic_policy::{
     ClientTrafficPolicySpec, Http1Settings as Http1Spec, Http10Settings as Http10Spec, PathSettings as PathSpec,
@@ -13,7 +13,7 @@ use crate::ir::listener::client_settings::{Http1Settings, Http10Settings};
 use crate::ir::listener::http::HttpListener;
 use crate::values::{AddressRange, address_range};
 
-/// Puts it on a listener.
+/// Applies the request settings to a listener.
 pub(super) fn put_on(
     spec: &ClientTrafficPolicySpec,
     connection: Option<&ClientConnection>,

@@ -1,4 +1,4 @@
-//! TLS with clients: versions, ciphers, protocols, and the certificates clients must show.
+//! Downstream TLS: versions, ciphers, ALPN protocols and client certificate validation.
 
 use crate::api::backend::tls::TlsVersion;
 use crate::api::client_traffic_policy::tls::{
@@ -16,10 +16,10 @@ use crate::gatewayapi::secrets::referenced::{self, AUTHORITIES};
 use crate::gatewayapi::tls_parameters;
 use crate::ir::tls::{TlsCaCertificate, TlsConfig, TlsCrl};
 
-/// The key under which lists of revoked certificates are found.
+/// The data key that holds a CRL.
 const REVOKED: &str = "ca.crl";
 
-/// Puts it on a listener at which TLS ends. `owner` is the policy.
+/// Applies the TLS settings to a listener that terminates TLS. `owner` is the policy.
 pub(super) fn put_on(
     view: &View<'_>,
     owner: &ObjectKey,
@@ -64,7 +64,7 @@ pub(super) fn put_on(
     made.stateful_session_resumption = resumption.is_some_and(|it| it.stateful.is_some());
 }
 
-/// What certificates clients must show.
+/// Configures client certificate validation.
 fn validate(
     view: &View<'_>,
     owner: &ObjectKey,
@@ -107,7 +107,7 @@ fn validate(
     Ok(())
 }
 
-/// The certificates of all authorities that are named, each once.
+/// All referenced CA certificates, deduplicated.
 fn authorities(
     view: &View<'_>,
     from: ReferenceFrom<'_>,
@@ -145,7 +145,7 @@ fn revoked(
     }))
 }
 
-/// Names one of which the certificate must carry; each has its sort as the name of its match.
+/// Adds the SAN matchers, of which a certificate must match one. Each matcher's `name` is its SAN type.
 fn put_names_on(written: &SubjectAltNames, made: &mut TlsConfig) -> Result<(), Diagnostic> {
     let SubjectAltNames { dns_names, email_addresses, ip_addresses, uris, other_names } = written;
     let mut refused = None;

@@ -1,4 +1,4 @@
-//! Limits towards backends.
+//! Circuit breakers for backends.
 
 use super::Faults;
 use crate::api::backend::circuit_breaker::{
@@ -6,7 +6,7 @@ use crate::api::backend::circuit_breaker::{
 };
 use crate::ir::traffic::circuit_breaker::{CircuitBreaker, PerEndpointCircuitBreakers, RetryBudget};
 
-/// Retries always allowed where nothing is said.
+/// The default `minRetryConcurrency`.
 const LEAST_RETRIES: u32 = 3;
 
 pub(super) fn circuit_breaker(spec: &Spec, faults: &mut Faults<'_>) -> CircuitBreaker {

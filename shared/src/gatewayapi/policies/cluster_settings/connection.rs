@@ -1,4 +1,4 @@
-//! Connections to backends: buffers, connecting ahead of need, keep-alive, PROXY protocol, name resolution.
+//! Backend connections: buffers, preconnect, keepalive, PROXY protocol, DNS.
 
 use super::Faults;
 use crate::api::backend::connection::{BackendConnection as ConnectionSpec, PreconnectPolicy};
@@ -10,7 +10,7 @@ use crate::api::kubernetes::quantity::Quantity;
 use crate::ir::listener::client_connection::TcpKeepalive;
 use crate::ir::traffic::connection::{BackendConnection, Dns, Preconnect, ProxyProtocol};
 
-/// Envoy asks DNS less often than this.
+/// Envoy requires a DNS refresh rate longer than this.
 const SHORTEST_REFRESH: Duration = Duration::from_millis(1);
 
 /// `socketBufferLimit` has no effect in Envoy Gateway either.
@@ -29,18 +29,18 @@ pub(super) fn connection(spec: &ConnectionSpec, faults: &mut Faults<'_>) -> Back
     BackendConnection { buffer_limit, preconnect }
 }
 
-/// How many bytes a limit is, or what is wrong with it.
+/// Converts a limit to bytes, or returns an error message.
 pub(in crate::gatewayapi::policies) fn bytes(limit: &Quantity) -> Result<u32, String> {
     let bytes = limit.whole().and_then(|bytes| u32::try_from(bytes).ok());
     bytes.ok_or_else(|| format!("{limit} isn't a number of bytes below 4Gi, such as 32Ki"))
 }
 
-/// The most that Linux takes (`MAX_TCP_KEEPCNT`, `MAX_TCP_KEEPIDLE` and `MAX_TCP_KEEPINTVL`).
+/// Linux's maximums (`MAX_TCP_KEEPCNT`, `MAX_TCP_KEEPIDLE` and `MAX_TCP_KEEPINTVL`).
 const MOST_PROBES: u32 = 127;
 const LONGEST_SECONDS: u32 = 32_767;
 
-/// Where `strict`, numbers that Linux doesn't take become the nearest that it does, and 0 its own: no listener could be opened with
-/// them, and no connection to a backend.
+/// If `strict`, values above Linux's maximums are clamped and 0 becomes the system default. Otherwise listeners and
+/// backend connections would fail to open.
 pub(in crate::gatewayapi::policies) fn keepalive(spec: &KeepaliveSpec, strict: bool) -> TcpKeepalive {
     let KeepaliveSpec { probes, idle_time, interval } = spec;
     let seconds = |duration: Duration| u32::try_from(duration.as_secs()).unwrap_or(u32::MAX);
@@ -61,7 +61,7 @@ pub(super) fn proxy_protocol(spec: &ProxyProtocolSpec) -> ProxyProtocol {
     ProxyProtocol { version: Some(*version) }
 }
 
-/// Its name is for those who share caches of names; whoever needs one gives it.
+/// Leaves `name` empty. It identifies shared DNS caches, and callers that need it set it.
 pub(super) fn dns(spec: &DnsSpec, faults: &mut Faults<'_>) -> Dns {
     let DnsSpec { dns_refresh_rate, respect_dns_ttl, lookup_family } = spec;
     if dns_refresh_rate.is_some_and(|rate| rate <= SHORTEST_REFRESH) {

@@ -1,4 +1,4 @@
-//! How backends' health is found out.
+//! Active and passive health checks of backends.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::ir::traffic::health_check::{
     OutlierDetection, TcpHealthChecker,
 };
 
-/// The status of a healthy backend where none is said.
+/// The default expected status of a healthy backend.
 const OK: u16 = 200;
 
 pub(super) fn health_check(spec: &Spec, faults: &mut Faults<'_>) -> HealthCheck {
@@ -118,7 +118,7 @@ fn by_http(spec: &HttpSpec) -> HttpHealthChecker {
     }
 }
 
-/// Each once, in order.
+/// The status codes, sorted and deduplicated.
 fn statuses(written: &[i64]) -> Vec<u16> {
     let set: BTreeSet<u16> = written.iter().filter_map(|status| u16::try_from(*status).ok()).collect();
     set.into_iter().collect()

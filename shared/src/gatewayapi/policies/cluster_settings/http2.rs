@@ -9,13 +9,13 @@ use crate::diagnostic::Diagnostic;
 use crate::gatewayapi::policies::cluster_settings::Faults;
 use crate::ir::listener::client_settings::{Http2KeepaliveSettings, Http2Settings};
 
-/// The bounds Envoy has for windows, in bytes.
+/// Envoy's bounds for window sizes, in bytes.
 const WINDOW: std::ops::RangeInclusive<i64> = 65_535..=2_147_483_647;
-/// The most streams that Envoy takes for one connection.
+/// Envoy's maximum for concurrent streams per connection.
 const MOST_STREAMS: u32 = 2_147_483_647;
 const SHORTEST_PING: Duration = Duration::from_millis(1);
 
-/// The options; none where a value can't be used. Paths of faults begin above `http2`.
+/// The HTTP/2 settings; `None` if any value is invalid. Fault paths start with `http2`.
 pub(in crate::gatewayapi::policies) fn http2(spec: &Http2Spec, faults: &mut Vec<Diagnostic>) -> Option<Http2Settings> {
     let Http2Spec {
         initial_stream_window_size,

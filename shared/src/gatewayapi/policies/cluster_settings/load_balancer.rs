@@ -12,10 +12,10 @@ use crate::ir::traffic::load_balancer::{
     LoadBalancer, OutOfBandReporting, PreferLocalZone, Random, RoundRobin, SlowStart, WeightedZoneConfig,
 };
 
-/// The longest table of hashes that Envoy takes.
+/// The largest consistent hash table size that Envoy accepts.
 const LONGEST_TABLE: u64 = 5_000_011;
 
-/// The balancer; none for a module, which Envoy Gateway leaves out as well.
+/// The load balancer; `None` for a dynamic module, which Envoy Gateway ignores too.
 pub(super) fn load_balancer(spec: &Spec, faults: &mut Faults<'_>) -> Option<LoadBalancer> {
     let Spec {
         r#type,
@@ -99,7 +99,7 @@ fn hash(spec: Option<&HashSpec>, faults: &mut Faults<'_>) -> ConsistentHash {
     };
     if let Some(size) = table_size.filter(|size| *size > LONGEST_TABLE || !is_prime(*size)) {
         let message = format!("{size} is no prime number up to {LONGEST_TABLE}");
-        // People take a power of two, and the next prime number does as well.
+        // Users often pick a power of two; suggest the next prime.
         let next = (size..=LONGEST_TABLE).find(|size| is_prime(*size));
         faults.refuse_meaning(&["loadBalancer", "consistentHash", "tableSize"], message, next);
     }

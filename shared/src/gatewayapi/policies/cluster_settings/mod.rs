@@ -1,5 +1,5 @@
-//! How a backend is spoken to, whoever names it: a BackendTrafficPolicy for routes, or the settings beside a reference to a
-//! collector, an issuer of tokens, a service that decides or processes.
+//! Cluster settings, from a BackendTrafficPolicy for routes, or from the `backendSettings` of a telemetry collector,
+//! token issuer, ext auth or ext proc service.
 
 mod circuit_breaker;
 mod connection;
@@ -23,8 +23,8 @@ use crate::ir::traffic::{ClusterTrafficFeatures, TrafficFeatures};
 pub(in crate::gatewayapi::policies) use connection::{bytes, keepalive};
 pub(in crate::gatewayapi::policies) use http2::http2;
 
-/// What `settings` come to in the IR. What is wrong with them is added to `faults`, whose paths begin at the settings;
-/// whoever has faults uses nothing of the rest.
+/// Translates `settings` to the IR. Faults are added to `faults`, with paths relative to the settings; if there are
+/// any, callers must not use the result.
 pub(in crate::gatewayapi) fn features(
     settings: &ClusterSettings,
     config: &Config,
@@ -61,10 +61,10 @@ pub(in crate::gatewayapi) fn features(
     }
 }
 
-/// What the settings beside a reference to a service come to; none where there are none.
+/// Translates the `backendSettings` of a service reference; `None` if there are none.
 ///
 /// # Errors
-/// The first thing that can't be used. The path begins at who has the settings.
+/// The first invalid setting. Its path starts with `backendSettings`.
 pub(in crate::gatewayapi) fn of_service(
     settings: Option<&ClusterSettings>,
     config: &Config,
@@ -77,16 +77,16 @@ pub(in crate::gatewayapi) fn of_service(
     }
 }
 
-/// Collects what can't be used.
+/// Collects faults about invalid fields.
 pub(in crate::gatewayapi::policies) struct Faults<'f>(pub(in crate::gatewayapi::policies) &'f mut Vec<Diagnostic>);
 
 impl Faults<'_> {
-    /// Notes that the field at `path`, from the outermost name to its own, can't be used.
+    /// Records that the field at `path` (outermost name first) is invalid.
     pub(in crate::gatewayapi::policies) fn refuse(&mut self, path: &[&str], message: impl Into<String>) {
         self.refuse_meaning(path, message, None::<Value>);
     }
 
-    /// The same, with what the field was probably to hold, if that is plain.
+    /// Like `refuse`, with a suggested value if there is an obvious one.
     pub(in crate::gatewayapi::policies) fn refuse_meaning(
         &mut self,
         path: &[&str],
@@ -97,14 +97,14 @@ impl Faults<'_> {
         self.0.push(Diagnostic::new(path, INVALID, message).meaning(meant));
     }
 
-    /// Refuses a time that Envoy doesn't take: none at all.
+    /// Rejects a duration that isn't positive, as Envoy does.
     pub(in crate::gatewayapi::policies) fn positive(&mut self, path: &[&str], time: Option<Duration>) {
         if time.is_some_and(|time| time <= Duration::ZERO) {
             self.refuse(path, "must be longer than 0s");
         }
     }
 
-    /// `value` where it is a number that Envoy takes.
+    /// `value` as a `u32`; records a fault if it is out of range.
     pub(in crate::gatewayapi::policies) fn number(&mut self, path: &[&str], value: Option<i64>) -> Option<u32> {
         let value = value?;
         let number = u32::try_from(value).ok();
@@ -114,7 +114,7 @@ impl Faults<'_> {
         number
     }
 
-    /// Refuses what isn't within `allowed`.
+    /// Rejects a value outside `allowed`.
     pub(in crate::gatewayapi::policies) fn within(
         &mut self,
         path: &[&str],

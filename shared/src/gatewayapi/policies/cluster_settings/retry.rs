@@ -1,4 +1,4 @@
-//! When a request is tried again.
+//! Retry settings.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ pub(super) fn retry(spec: &Spec, faults: &mut Faults<'_>) -> Retry {
     }
 }
 
-/// Each kind of failure once, in order.
+/// The retry triggers and status codes, sorted and deduplicated.
 fn on(spec: &OnSpec, faults: &mut Faults<'_>) -> Option<RetryOn> {
     let OnSpec { triggers, http_status_codes } = spec;
     for trigger in triggers {

@@ -1,10 +1,10 @@
-//! How long backends may take.
+//! Backend timeouts.
 
 use super::Faults;
 use crate::api::backend::timeout::{HttpTimeout as HttpSpec, TcpTimeout as TcpSpec, Timeout as Spec};
 use crate::ir::traffic::timeout::{ClusterHttpTimeout, HttpTimeout, TcpTimeout, Timeout};
 
-/// Time-outs towards backends.
+/// Translates the backend timeouts.
 pub(super) fn timeout(spec: &Spec, faults: &mut Faults<'_>) -> Timeout {
     let Spec { tcp, http } = spec;
     // Envoy Gateway leaves an empty object out.

@@ -1,4 +1,4 @@
-//! A filter of a shared library, if the EnvoyProxy allows the library.
+//! Dynamic module filters: shared libraries that the EnvoyProxy must allow.
 
 use super::{Reading, invalid, name};
 use crate::api::envoy_proxy::dynamic_module::{

@@ -1,4 +1,4 @@
-//! A service that reads and changes requests and responses.
+//! External processing: a service that reads and changes requests and responses.
 
 use super::{Reading, from, invalid, name};
 use crate::api::backend::cluster_settings::EnvoyBackendRef;
@@ -15,10 +15,10 @@ use crate::ir::destination::AppProtocol;
 use crate::ir::extensions::ext_proc::ExtProc;
 use crate::ir::metadata::ResourceMetadata;
 
-/// The longest time Envoy waits for an answer.
+/// The longest message timeout that Envoy accepts.
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// The service to ask.
+/// Translates one `extProc` entry.
 pub(super) fn ext_proc(reading: &Reading<'_, '_, '_>, index: usize, spec: &Spec) -> Result<ExtProc, Diagnostic> {
     let Spec {
         backend_ref,
@@ -81,7 +81,7 @@ pub(super) fn ext_proc(reading: &Reading<'_, '_, '_>, index: usize, spec: &Spec)
     })
 }
 
-/// The host the service is asked by: the first backend, as its reference names it.
+/// The `:authority` of requests to the service, built from the first backend reference.
 fn authority(owner: &Written, reference: &EnvoyBackendRef) -> String {
     let namespace = reference.namespace.as_deref().unwrap_or(&owner.id.key.namespace);
     let port = reference.port.map(|port| format!(":{port}")).unwrap_or_default();

@@ -1,4 +1,5 @@
-//! A Lua script, checked before proxies get it: Envoy refuses a listener, which others share, over one that can't be loaded.
+//! Lua scripts, validated before they are served: a script that fails to load makes Envoy reject the whole shared
+//! listener.
 
 use super::{Reading, from, invalid, name};
 use crate::api::envoy_extension_policy::{Lua as Spec, LuaValueType};
@@ -9,7 +10,7 @@ use crate::gatewayapi::secrets::referenced;
 use crate::ir::extensions::lua::Lua;
 use crate::values::lua_script::{self, Check};
 
-/// The entry of a ConfigMap that a script is in.
+/// The ConfigMap key that holds a script.
 const ENTRY: &str = "lua";
 
 /// The script.
@@ -38,7 +39,7 @@ pub(super) fn lua(reading: &Reading<'_, '_, '_>, index: usize, spec: &Spec) -> R
     let check = match reading.source.place.envoy_proxy.and_then(|proxy| proxy.spec.lua_validation.as_ref()) {
         None | Some(LuaValidation::Strict) => Some(Check::Run),
         Some(LuaValidation::InsecureSyntax) => Some(Check::Syntax),
-        // What can't be loaded costs others their listener, whoever wanted no checks.
+        // Even with validation disabled, a script that fails to load would break the listener for other routes.
         Some(LuaValidation::Disabled) => reading.view.config().strict.then_some(Check::Syntax),
     };
     if let Some(check) = check {

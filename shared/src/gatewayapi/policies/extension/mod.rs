@@ -1,5 +1,5 @@
-//! EnvoyExtensionPolicy: code of others in the way of requests. Since it may be a guard, what can't run closes the rules that
-//! the policy covers, unless it may fail open; then it is skipped, and what is beside it runs.
+//! EnvoyExtensionPolicy: third-party code in the request path. An extension may control access, so one that can't run
+//! closes the policy's rules, unless it may fail open; then it is skipped and the others run.
 
 mod dynamic_module;
 mod ext_proc;
@@ -16,25 +16,25 @@ use crate::gatewayapi::policies::attachment::spec::{INVALID, Spec};
 use crate::gatewayapi::reference_grants::ReferenceFrom;
 use crate::ir::extensions::EnvoyExtensionFeatures;
 
-/// What a policy is read from.
+/// The input for translating a policy.
 #[derive(Clone, Copy, Debug)]
 struct Reading<'r, 'v, 's> {
     view: &'r View<'v>,
     source: &'r Source<'s>,
 }
 
-/// What a policy asks for.
+/// A translated policy.
 #[derive(Debug)]
 pub(super) struct Extensions {
-    /// As far as it can be done.
+    /// The extensions that can run.
     pub(super) features: EnvoyExtensionFeatures,
-    /// What is wrong.
+    /// Its faults.
     pub(super) faults: Vec<Diagnostic>,
-    /// Whether that closes what the policy covers.
+    /// Whether the faults close the policy's targets.
     pub(super) closes: bool,
 }
 
-/// Reads a policy.
+/// Translates a policy.
 pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> Extensions {
     let Spec { value: spec, faults } = source.read::<EnvoyExtensionPolicySpec>();
     let EnvoyExtensionPolicySpec {
@@ -79,14 +79,14 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> Extensions {
     Extensions { features, faults, closes }
 }
 
-/// What is wrong so far.
+/// The faults collected so far.
 struct Found {
     faults: Vec<Diagnostic>,
     closes: bool,
 }
 
 impl Found {
-    /// The extensions of the list `field` that can run; one that can't takes no other with it.
+    /// The extensions in the list `field` that can run; a broken one doesn't affect the others.
     fn each<S, T>(
         &mut self,
         field: &'static str,
@@ -104,7 +104,7 @@ impl Found {
     }
 
     fn add(&mut self, fault: Diagnostic, fails_open: bool) {
-        // What is told of a policy is first of all why something is closed.
+        // The fault that closes the targets is reported first.
         let place = if fails_open || self.closes { self.faults.len() } else { 0 };
         self.faults.insert(place, fault.within("spec"));
         self.closes |= !fails_open;
@@ -115,13 +115,13 @@ fn invalid(message: impl Into<String>) -> Diagnostic {
     Diagnostic::new(FieldPath::root(), INVALID, message)
 }
 
-/// A policy as ReferenceGrants know it.
+/// A policy as the `from` of a ReferenceGrant.
 fn from(policy: &Written) -> ReferenceFrom<'_> {
     let namespace = &policy.id.key.namespace;
     ReferenceFrom { group: EnvoyExtensionPolicy::GROUP, kind: EnvoyExtensionPolicy::KIND, namespace }
 }
 
-/// What an extension is called in the IR: `envoyextensionpolicy/shop/p/lua/0`.
+/// An extension's IR name: `envoyextensionpolicy/shop/p/lua/0`.
 fn name(policy: &Written, kind: &str, index: usize) -> String {
     format!("envoyextensionpolicy/{}/{kind}/{index}", policy.id.key)
 }

@@ -1,5 +1,5 @@
-//! A WebAssembly module. Its code is fetched by others and served to proxies beside the configuration; until it is there the
-//! module can't run.
+//! A Wasm module. Its code is fetched outside translation and served to proxies alongside the configuration; the module
+//! can't run until it has been fetched.
 
 use std::sync::Arc;
 
@@ -79,7 +79,7 @@ fn fetched(
         Some(Ok(module)) => {
             let Module { url: elsewhere, sha256: of_module, image_sha256, is_checked } = &**module;
             let found = image_sha256.as_ref().unwrap_or(of_module);
-            // One that was may be the module before, which goes on until the next is there.
+            // An already verified module may be the previous one, which stays in use until the new one is fetched.
             if !is_checked && sha256.as_ref().is_some_and(|wanted| !wanted.eq_ignore_ascii_case(found)) {
                 return Err(invalid(format!("what is there has the checksum {found}")).within("sha256").within(field));
             }
@@ -92,14 +92,15 @@ fn fetched(
     }
 }
 
-/// Where the agent serves the module with this checksum. On a host proxies are told the way to that name.
+/// The URL at which the agent serves the module with this checksum. In host mode, proxies are configured to reach that
+/// name.
 fn served_by_us(config: &Config, sha256: &str) -> String {
     let Config { controller_namespace, dns_domain, module_server, running_on_host, .. } = config;
     let scheme = if *running_on_host || module_server.is_some() { "http" } else { "https" };
     format!("{scheme}://envoy-gateway.{controller_namespace}.svc.{dns_domain}:{MODULE_PORT}/{sha256}.wasm")
 }
 
-/// Where the code is, as a policy says it.
+/// The code's source, as the policy specifies it.
 struct Source<'s> {
     url: String,
     sha256: &'s Option<String>,
@@ -107,15 +108,15 @@ struct Source<'s> {
     login: Option<Login>,
 }
 
-/// Another one with each change of the policy, its annotations included: people annotate it to have a module fetched again. Its
-/// version in the cluster won't do, since that changes with its status.
+/// A hash that changes with each change to the policy, including its annotations: users annotate it to force a refetch.
+/// `resourceVersion` won't do, since it changes with the status.
 fn revision(owner: &Written) -> String {
     let annotations = owner.metadata.annotations.iter().map(|(name, value)| format!("{name}={value}\n"));
     let text: String = annotations.chain([owner.id.key.to_string(), owner.spec.to_string()]).collect();
     format!("{:016x}", xxh3_64(text.as_bytes()))
 }
 
-/// The authorities that are trusted beside those of the system.
+/// The CAs trusted in addition to the system's.
 fn authorities(
     reading: &Reading<'_, '_, '_>,
     owner: &Written,
@@ -129,7 +130,7 @@ fn authorities(
     Ok(referenced::encode(&usable).into())
 }
 
-/// The login at the registry of an image.
+/// The credentials for an image's registry.
 fn login(
     reading: &Reading<'_, '_, '_>,
     owner: &Written,

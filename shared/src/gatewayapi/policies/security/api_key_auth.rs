@@ -1,4 +1,4 @@
-//! Clients known by a key.
+//! API key authentication.
 
 use std::collections::BTreeSet;
 
@@ -8,8 +8,8 @@ use crate::diagnostic::Diagnostic;
 use crate::ir::form::bytes::PrivateBytes;
 use crate::ir::security::api_key_auth::{ApiKeyAuth, ApiKeyCredential, ExtractFrom};
 
-/// API keys to check: each entry of the Secrets is a client with its key. Of two entries for one client the first counts; a key
-/// that two clients have tells neither.
+/// Translates API key authentication: each Secret entry is a client ID and its key. The first entry for a client wins;
+/// a key shared by two clients is an error.
 pub(super) fn api_key_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<ApiKeyAuth, Diagnostic> {
     let Spec { credential_refs, extract_from, forward_client_id_header, sanitize } = spec;
     for (is_missing, field, what) in [
@@ -35,7 +35,7 @@ pub(super) fn api_key_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result
             credentials.push(ApiKeyCredential { client: client.into(), key: PrivateBytes::from(key) });
         }
     }
-    // On a route without keys of its own Envoy takes those of the filter, which are another route's.
+    // On a route without its own keys, Envoy falls back to the filter's keys, which belong to another route.
     if credentials.is_empty() && reading.view.config().strict {
         return Err(invalid("these Secrets hold no key; add one for each client".to_owned()).within("credentialRefs"));
     }

@@ -1,4 +1,4 @@
-//! Who may do what.
+//! Authorization rules.
 
 use std::net::IpAddr;
 
@@ -13,7 +13,7 @@ use crate::ir::security::authorization::{Authorization, AuthorizationRule, Princ
 use crate::ir::traffic::rate_limit::CidrMatch;
 use crate::values::{RegularExpression, cel};
 
-/// Rules about who may do what. Who isn't spoken of is refused.
+/// Translates authorization rules. The default action is to deny.
 pub(super) fn authorization(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Authorization, Diagnostic> {
     let Spec { rules, default_action } = spec;
     let owner = reading.source.owner("authorization/rules");
@@ -27,7 +27,7 @@ pub(super) fn authorization(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Resul
     })
 }
 
-/// The same for a route below HTTP, where nothing but the client's address is known.
+/// Like `authorization`, for a non-HTTP route, where only the client's address is available.
 pub(super) fn of_connections(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Authorization, Diagnostic> {
     for (index, rule) in spec.rules.iter().enumerate() {
         let PrincipalSpec { client_cid_rs: _, jwt, headers, client_ip_geo_locations } =
@@ -51,7 +51,7 @@ fn rule(owner: &Written, index: usize, spec: &RuleSpec) -> Result<AuthorizationR
     let ranges = client_cid_rs.iter().enumerate().map(|(index, cidr)| {
         CidrMatch::of(cidr).ok_or_else(|| {
             let message = format!("{cidr:?} is no range of addresses, such as 10.0.0.0/8");
-            // One address is a range, too.
+            // For a bare address, suggest the single-address CIDR.
             let address: Option<IpAddr> = cidr.parse().ok();
             let meant = address.map(|address| format!("{address}/{}", if address.is_ipv4() { 32 } else { 128 }));
             invalid(message).meaning(meant).within_item("clientCIDRs", index).within("principal")

@@ -1,4 +1,4 @@
-//! Clients known by name and password.
+//! HTTP basic authentication.
 
 use super::{Reading, check_header, invalid};
 use crate::api::security_policy::BasicAuth as Spec;
@@ -10,7 +10,7 @@ use crate::values::htpasswd;
 /// The key of the Secret with users and passwords.
 const KEY: &str = ".htpasswd";
 
-/// Passwords to check.
+/// Translates basic authentication.
 pub(super) fn basic_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<BasicAuth, Diagnostic> {
     let Spec { users, forward_username_header } = spec;
     let owner = reading.source.owner("basicAuth");

@@ -18,7 +18,7 @@ pub(super) fn cors(spec: &Spec) -> Cors {
     }
 }
 
-/// An origin, in which stars stand for anything.
+/// A matcher for an origin, in which `*` matches anything.
 pub(super) fn origin(origin: &str) -> StringMatch {
     if origin.contains('*') {
         StringMatch { safe_regex: Some(RegularExpression::of_wildcard(origin)), ..StringMatch::default() }

@@ -1,10 +1,10 @@
-//! Protection against requests that another site made a browser send.
+//! Protection against cross-site request forgery (CSRF).
 
 use super::cors::origin;
 use crate::api::security_policy::Csrf as Spec;
 use crate::ir::security::csrf::Csrf;
 
-/// Rules about forged requests.
+/// Translates the CSRF settings.
 pub(super) fn csrf(spec: &Spec) -> Csrf {
     let Spec { shadow_fraction, additional_origins } = spec;
     // Envoy compares host and port alone.

@@ -1,4 +1,4 @@
-//! A service that decides about each request.
+//! External authorization: a service that allows or denies each request.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -17,7 +17,7 @@ use crate::ir::destination::AppProtocol;
 use crate::ir::form::bytes::PrivateBytes;
 use crate::ir::security::ext_auth::{BodyToExtAuth, ContextExtention, ExtAuth, GrpcExtAuthService, HttpExtAuthService};
 
-/// Such a service, as both protocols have it.
+/// The fields common to HTTP and gRPC authorization services.
 struct Service<'s> {
     field: &'static str,
     speaks: AppProtocol,
@@ -26,7 +26,7 @@ struct Service<'s> {
     settings: Option<&'s ClusterSettings>,
 }
 
-/// The service to ask.
+/// Translates `extAuth`.
 pub(super) fn ext_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<ExtAuth, Diagnostic> {
     let Spec {
         grpc,
@@ -98,7 +98,7 @@ pub(super) fn ext_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Ext
     })
 }
 
-/// Routes of a port share the filter of one name, and a policy asks something else with each one that it is merged with.
+/// Routes on a port share a filter by name, but a policy's settings differ with each parent policy it is merged with.
 fn filter_name(reading: &Reading<'_, '_, '_>) -> String {
     let owner = reading.source.owner("extAuth");
     match reading.source.above {
@@ -109,7 +109,7 @@ fn filter_name(reading: &Reading<'_, '_, '_>) -> String {
     }
 }
 
-/// The host the service is asked by: that of the first backend.
+/// The `:authority` of requests to the service: the host of the first backend.
 fn authority(reading: &Reading<'_, '_, '_>, owner: &Written, reference: &EnvoyBackendRef) -> String {
     let namespace = reference.namespace.as_deref().unwrap_or(&owner.id.key.namespace);
     let with_port = |host: &str, port: &dyn std::fmt::Display| {
@@ -125,7 +125,7 @@ fn authority(reading: &Reading<'_, '_, '_>, owner: &Written, reference: &EnvoyBa
     reference.port.map_or_else(|| host.clone(), |port| with_port(&host, &port))
 }
 
-/// Something the service is told with each request.
+/// A context extension, sent to the service with each request.
 fn context_extension(reading: &Reading<'_, '_, '_>, spec: &ContextExtension) -> Result<ContextExtention, Diagnostic> {
     let ContextExtension { name, r#type, value, value_ref } = spec;
     if *r#type != Some(ContextExtensionValueType::ValueRef) {
@@ -145,7 +145,7 @@ fn context_extension(reading: &Reading<'_, '_, '_>, spec: &ContextExtension) -> 
         SecretObjectReference { kind: Some(kind.clone()), name: object.clone(), ..SecretObjectReference::default() };
     let mut value = reading.secret(owner, &reference, key).map_err(fault)?;
     if kind == "Secret" {
-        // Envoy Gateway decodes what a Secret holds once more, and people's Secrets are written for that.
+        // Envoy Gateway base64-decodes the Secret's value a second time, and users' Secrets rely on that.
         value.retain(|byte| !byte.is_ascii_whitespace());
         let wrong = "what it holds has to be base64 itself, beside the encoding that every Secret has";
         value = STANDARD.decode(value).map_err(|_| fault(invalid(wrong.to_owned())))?;

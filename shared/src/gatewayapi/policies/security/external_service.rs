@@ -1,4 +1,4 @@
-//! Services that filters ask: what is spoken to them.
+//! Helpers for the external services that filters call.
 
 use std::net::Ipv6Addr;
 
@@ -8,9 +8,9 @@ use crate::api::backend::cluster_settings::EnvoyBackendRef;
 use crate::api::gateway_api::references::BackendObjectReference;
 use crate::ir::destination::AppProtocol;
 
-/// What is spoken to the server of `url`.
+/// The protocol for the server at `url`.
 pub(in crate::gatewayapi::policies) fn protocol(url: &str) -> Result<AppProtocol, String> {
-    // A port that is none is no part of the authority's port.
+    // `port()` is `None` for an invalid port too, so without a port the authority must end with the host.
     let is_server = |uri: &Uri| {
         let authority = uri.authority();
         authority.is_some_and(|it| is_host(it.host()) && (it.port().is_some() || it.as_str().ends_with(it.host())))
@@ -23,7 +23,7 @@ pub(in crate::gatewayapi::policies) fn protocol(url: &str) -> Result<AppProtocol
     }
 }
 
-/// Whether Envoy takes it for the host of a URL: it is stricter than RFC 3986.
+/// Whether Envoy accepts this as the host of a URL; it is stricter than RFC 3986.
 fn is_host(host: &str) -> bool {
     match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
         Some(address) => address.parse::<Ipv6Addr>().is_ok(),
@@ -33,7 +33,7 @@ fn is_host(host: &str) -> bool {
     }
 }
 
-/// The form with one reference, as the form with several has it.
+/// Converts a single `backendRef` into an entry of `backendRefs`.
 pub(super) fn only(reference: &BackendObjectReference) -> EnvoyBackendRef {
     let BackendObjectReference { group, kind, name, namespace, port } = reference.clone();
     EnvoyBackendRef { group, kind, name, namespace, port, ..EnvoyBackendRef::default() }

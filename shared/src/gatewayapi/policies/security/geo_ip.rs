@@ -1,4 +1,4 @@
-//! Rules about where clients are: what tells it at a listener, and which rules ask for more.
+//! GeoIP authorization: the databases available at a listener, and the rules that need missing ones.
 
 use crate::api::client_traffic_policy::requests::ClientIpDetectionSettings;
 use crate::api::envoy_proxy::EnvoyProxy;
@@ -13,7 +13,8 @@ use crate::ir::security::authorization::Authorization;
 /// The databases a listener looks its clients up in, or why it can't.
 pub type Databases = Result<GeoIpMaxMindProvider, &'static str>;
 
-/// What tells where the clients of a listener are. Their addresses have to be known beyond doubt, so a policy has to say how.
+/// The GeoIP databases for a listener. Client addresses must be reliable, so a policy must configure client IP
+/// detection.
 pub(in crate::gatewayapi) fn databases(
     envoy_proxy: Option<&EnvoyProxy>,
     detection: Option<&ClientIpDetectionSettings>,
@@ -44,7 +45,7 @@ pub(in crate::gatewayapi) fn databases(
     })
 }
 
-/// Why rules can't be enforced where `databases` tell where clients are.
+/// Why `rules` can't be enforced with `databases`, if they can't.
 pub(in crate::gatewayapi) fn fault(rules: &Authorization, databases: &Databases) -> Option<Diagnostic> {
     if !rules.uses_client_ip_geo_locations() {
         return None;
@@ -59,7 +60,7 @@ pub(in crate::gatewayapi) fn fault(rules: &Authorization, databases: &Databases)
     Some(Diagnostic::new(FieldPath::field("authorization").within("spec"), INVALID, wrong))
 }
 
-/// The database that rules ask for and isn't there.
+/// The first database that the rules need and that isn't configured.
 fn missing(rules: &Authorization, databases: &GeoIpMaxMindProvider) -> Option<&'static str> {
     let GeoIpMaxMindProvider { city_db_path, country_db_path, asn_db_path, isp_db_path, anonymous_ip_db_path } =
         databases;
@@ -77,7 +78,7 @@ fn missing(rules: &Authorization, databases: &GeoIpMaxMindProvider) -> Option<&'
     places().find_map(missing)
 }
 
-/// Takes the databases from a listener none of whose routes needs them.
+/// Removes the GeoIP provider from a listener if none of its routes needs it.
 pub(in crate::gatewayapi) fn keep_what_is_used(listener: &mut HttpListener) {
     let Some(GeoIpProvider { max_mind: Some(databases) }) = &listener.geo_ip_provider else { return };
     let mut rules = listener.routes.iter().filter_map(|route| route.security.as_ref()?.authorization.as_deref());

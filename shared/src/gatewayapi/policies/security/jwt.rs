@@ -1,4 +1,4 @@
-//! Clients known by a token.
+//! JWT authentication.
 
 use super::{Reading, check_header, external_service, invalid};
 use crate::api::gateway_api::references::SecretObjectReference;
@@ -10,10 +10,10 @@ use crate::gatewayapi::policies::cluster_settings;
 use crate::ir::security::jwt::{Jwt, JwtProvider, RemoteJwks};
 use crate::values::json_web_keys;
 
-/// The key of a ConfigMap with an issuer's keys.
+/// The ConfigMap key that holds a JWKS.
 const KEY: &str = "jwks";
 
-/// Tokens to check.
+/// Translates JWT authentication.
 pub(super) fn jwt(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Jwt, Diagnostic> {
     let Spec { optional, fail_open, providers } = spec;
     if providers.is_empty() {
@@ -79,7 +79,7 @@ fn provider(reading: &Reading<'_, '_, '_>, index: usize, spec: &ProviderSpec) ->
     })
 }
 
-/// An issuer with a colon is a URI, and one with an at sign an address (RFC 7519, 4.1.1).
+/// An issuer with a colon must be a URI, and one with an at sign an email address (RFC 7519, 4.1.1).
 fn check_issuer(issuer: &str) -> Result<(), String> {
     if let Some((scheme, rest)) = issuer.split_once(':') {
         let is_scheme = scheme.starts_with(|first: char| first.is_ascii_alphabetic())
@@ -141,7 +141,7 @@ fn local_keys(reading: &Reading<'_, '_, '_>, spec: &LocalJwks) -> Result<String,
     Ok(keys)
 }
 
-/// Whether there are keys in it. With a set that it can't read Envoy refuses every token, and nobody is told why.
+/// Checks that the JWKS contains keys. With an unparsable JWKS, Envoy rejects every token without reporting why.
 fn check_keys(keys: &str) -> Result<serde_json::Value, String> {
     let set: serde_json::Value =
         serde_json::from_str(keys).map_err(|wrong| format!("the keys aren't a JSON Web Key Set: {wrong}"))?;
@@ -151,7 +151,7 @@ fn check_keys(keys: &str) -> Result<serde_json::Value, String> {
     }
 }
 
-/// The set that somebody meant who wrote a key, or a list of them.
+/// The JWKS to suggest when the user wrote a bare key or a list of keys.
 fn set_of(keys: &str) -> Option<String> {
     let keys: serde_json::Value = serde_json::from_str(keys).ok()?;
     let keys = if keys.get("kty").is_some() { serde_json::json!([keys]) } else { keys };

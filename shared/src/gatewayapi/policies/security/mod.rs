@@ -1,4 +1,4 @@
-//! SecurityPolicy: who may send requests. What can't be enforced closes the rules it covers.
+//! SecurityPolicy: authentication and authorization. A setting that can't be enforced closes the policy's rules.
 
 mod api_key_auth;
 mod authorization;
@@ -31,28 +31,28 @@ use crate::ir::destination::{AppProtocol, RouteDestination};
 use crate::ir::metadata::ResourceMetadata;
 use crate::ir::security::SecurityFeatures;
 
-/// The parts of a policy that only routes of HTTP can have.
+/// The fields that apply only to HTTP routes.
 const ABOUT_REQUESTS: [&str; 7] = ["apiKeyAuth", "basicAuth", "cors", "csrf", "extAuth", "jwt", "oidc"];
 
-/// What a policy is read from.
+/// The input for translating a policy.
 #[derive(Clone, Copy, Debug)]
 struct Reading<'r, 'v, 's> {
     view: &'r View<'v>,
     source: &'r Source<'s>,
 }
 
-/// What a policy asks for.
+/// A translated policy.
 #[derive(Debug)]
 pub(super) struct Guards {
-    /// As far as it can be done.
+    /// The features that could be translated.
     pub(super) features: SecurityFeatures,
-    /// What is wrong.
+    /// Its faults.
     pub(super) faults: Vec<Diagnostic>,
-    /// Whether that closes what the policy covers.
+    /// Whether the faults close the policy's targets.
     pub(super) closes: bool,
 }
 
-/// Reads a policy.
+/// Translates a policy.
 pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> Guards {
     let Spec { value: spec, mut faults } = source.read::<SecurityPolicySpec>();
     let SecurityPolicySpec {
@@ -90,7 +90,7 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> Guards {
             &mut faults,
         );
         let features = SecurityFeatures { authorization, ..SecurityFeatures::default() };
-        // Without CORS nobody gets further than with it.
+        // Leaving out CORS grants no extra access.
         let closes = faults.iter().any(|fault| fault.path.to_string() != "spec.cors");
         return Guards { features, faults, closes };
     }
@@ -115,7 +115,7 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> Guards {
             &mut faults,
         ),
     };
-    // Who lets requests pass when the service fails wants them to pass, too, when there is none; but for nothing else.
+    // `failOpen` also lets requests pass when `extAuth` itself can't be translated, but doesn't excuse other faults.
     let mut closes = !faults.is_empty();
     let known = faults.len();
     features.ext_auth = part("extAuth", ext_auth.as_ref(), |spec| ext_auth::ext_auth(&reading, spec), &mut faults);
@@ -124,14 +124,14 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> Guards {
     Guards { features, faults, closes }
 }
 
-/// Whether a fault is about what only routes of HTTP can have.
+/// Whether a fault is about a field that applies only to HTTP routes.
 pub(super) fn is_about_requests(fault: &Diagnostic) -> bool {
     let path = fault.path.to_string();
     let part = path.strip_prefix("spec.").and_then(|rest| rest.split(['.', '[']).next());
     part.is_some_and(|part| ABOUT_REQUESTS.contains(&part))
 }
 
-/// One part of a policy; what is wrong with it takes no other with it.
+/// Translates one part of a policy; a fault in it doesn't affect the other parts.
 fn part<S, T>(
     field: &str,
     spec: Option<&S>,
@@ -151,18 +151,18 @@ fn invalid(message: String) -> Diagnostic {
     Diagnostic::new(FieldPath::root(), INVALID, message)
 }
 
-/// Whether a header can have this name: over any other Envoy refuses everybody's listener.
+/// Validates a header name: an invalid one makes Envoy reject the whole shared listener.
 fn check_header(name: &str) -> Result<(), Diagnostic> {
     let checked = HeaderName::from_bytes(name.as_bytes());
     checked.map(drop).map_err(|_| invalid(format!("{name:?} can't be the name of a header")))
 }
 
-/// What a policy is called in the IR.
+/// A policy's IR name.
 fn name(policy: &Written) -> String {
     format!("securitypolicy/{}", policy.id.key)
 }
 
-/// A policy as ReferenceGrants know it.
+/// A policy as the `from` of a ReferenceGrant.
 fn from(policy: &Written) -> ReferenceFrom<'_> {
     ReferenceFrom { group: SecurityPolicy::GROUP, kind: SecurityPolicy::KIND, namespace: &policy.id.key.namespace }
 }
@@ -173,7 +173,7 @@ impl Reading<'_, '_, '_> {
         referenced::entry(self.view, from(owner), reference, key)
     }
 
-    /// The same, or the only value there is.
+    /// Like `secret`, falling back to the object's only value.
     fn secret_or_only(
         &self,
         owner: &Written,
@@ -192,7 +192,7 @@ impl Reading<'_, '_, '_> {
         referenced::entries(self.view, from(owner), reference)
     }
 
-    /// The value under `key` of the Secret `name` beside the agent.
+    /// The value under `key` of the Secret `name` in the controller namespace.
     fn own(&self, name: &str, key: &str) -> Result<Vec<u8>, Diagnostic> {
         let object = ObjectKey::new(&self.view.config().controller_namespace, name);
         let value = self.view.secret(&object).and_then(|secret| secret.value(key).map(<[u8]>::to_vec));

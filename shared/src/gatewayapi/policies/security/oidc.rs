@@ -1,4 +1,4 @@
-//! Clients known by a login at an OpenID Connect provider.
+//! OpenID Connect authentication.
 
 use ring::hmac;
 
@@ -23,12 +23,12 @@ const CLIENT_ID: &str = "client-id";
 /// The key of the Secret whose content signs cookies.
 const HMAC_KEY: &str = "hmac-secret";
 
-/// Where the provider sends people back to, where the policy doesn't say.
+/// The default redirect URL.
 const REDIRECT_URL: &str = "%REQ(x-forwarded-proto)%://%REQ(:authority)%/oauth2/callback";
 const REDIRECT_PATH: &str = "/oauth2/callback";
 const LOGOUT_PATH: &str = "/logout";
 
-/// The login.
+/// Translates the OIDC settings.
 pub(super) fn oidc(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Oidc, Diagnostic> {
     let Spec {
         provider,
@@ -80,7 +80,8 @@ pub(super) fn oidc(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Oidc, D
     }
     let mut hmac_secret = reading.own(OIDC_HMAC_SECRET, HMAC_KEY)?;
     if reading.view.config().strict {
-        // Envoy signs a session with its domain, and not with who vouched for it: with one key a login anywhere would count everywhere.
+        // Envoy's session signature covers the domain but not the provider, so with a shared key any login would be
+        // valid for every policy.
         let login = format!("{} {} {client_id}", owner.id.key.namespace, provider.token_endpoint);
         let key = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &hmac_secret), login.as_bytes());
         hmac_secret = key.as_ref().to_vec();
@@ -129,7 +130,7 @@ fn provider(reading: &Reading<'_, '_, '_>, spec: &ProviderSpec) -> Result<OidcPr
     let written = |url: &Option<String>| url.clone().filter(|url| !url.is_empty());
     let (authorization, token, end) =
         (written(authorization_endpoint), written(token_endpoint), written(end_session_endpoint));
-    // What is written wins over what the issuer says, and only what is missing is asked for.
+    // Configured endpoints take precedence over discovered ones; discovery runs only if a required one is missing.
     let (authorization_endpoint, token_endpoint, end_session_endpoint) = match (authorization, token) {
         (Some(authorization), Some(token)) => (authorization, token, end),
         (authorization, token) => {
@@ -142,7 +143,7 @@ fn provider(reading: &Reading<'_, '_, '_>, spec: &ProviderSpec) -> Result<OidcPr
             )
         }
     };
-    // Envoy refuses everybody's listener over one that isn't a URL.
+    // An invalid URL makes Envoy reject the whole shared listener.
     for (url, field) in [(&authorization_endpoint, "authorizationEndpoint"), (&token_endpoint, "tokenEndpoint")] {
         external_service::protocol(url).map_err(|wrong| invalid(wrong).within(field))?;
     }
@@ -155,7 +156,7 @@ fn provider(reading: &Reading<'_, '_, '_>, spec: &ProviderSpec) -> Result<OidcPr
     })
 }
 
-/// What an issuer says of itself. Where `service` says whose certificates are good there, they are at the issuer, too.
+/// The issuer's endpoints from OIDC discovery. If `service` has CA certificates, they are used for the issuer too.
 fn discover<'v>(
     reading: &Reading<'_, 'v, '_>,
     issuer: &str,
@@ -175,7 +176,8 @@ fn discover<'v>(
     }
 }
 
-/// The path of a URL whose parts may be filled in for each request; the root can't be told from the pages themselves.
+/// The path of a redirect URL, which may contain command operators. `/` is rejected: it can't be distinguished from the
+/// application's pages.
 fn redirect_path(url: &str) -> Result<&str, String> {
     let wrong = || format!("{url:?} is no URL with a path of its own, such as https://example.com/oauth2/callback");
     let (scheme, rest) = url.split_once("://").ok_or_else(wrong)?;
@@ -184,13 +186,13 @@ fn redirect_path(url: &str) -> Result<&str, String> {
     if matches!(scheme, "http" | "https" | "%REQ(x-forwarded-proto)%") { Ok(path) } else { Err(wrong()) }
 }
 
-/// What keeps the cookies of several policies apart (FNV-1a, as Envoy Gateway has it).
+/// A suffix that keeps the cookies of different policies apart (FNV-1a, as in Envoy Gateway).
 fn cookie_suffix(uid: &str) -> String {
     let hash = uid.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
     format!("{hash:x}")
 }
 
-/// Whether requests that carry a token can be let past the login: only where the tokens are checked.
+/// Validates `passThroughAuthHeader`: requests with a token may skip the login only if `jwt` verifies the token.
 pub(super) fn check_pass_through(spec: &SecurityPolicySpec) -> Result<(), Diagnostic> {
     let Some(oidc) = spec.oidc.as_ref().filter(|oidc| oidc.pass_through_auth_header == Some(true)) else {
         return Ok(());

@@ -6,9 +6,9 @@ use crate::gatewayapi::routes::filters::Filters;
 use crate::gatewayapi::routes::rules::outcome::reason;
 use crate::ir::route::custom_response::CustomResponse;
 
-/// A request that is answered at once has nothing to copy: a mirror together with a direct response or a redirect is a
-/// fault, and neither of the two is kept. Nor can a gRPC call be answered with success and nothing else: its clients wait
-/// for a message.
+/// Finds incompatible filters. A mirror combined with a direct response or a redirect is a fault, since no request is
+/// forwarded, and both filters are dropped. A 2xx direct response on a GRPCRoute is also a fault: gRPC clients would
+/// wait for a message.
 pub fn between(kind: RouteKind, filters: &mut Filters) -> Vec<RouteFault> {
     let mut faults = Vec::new();
     if filters.direct_response.is_some() && !filters.mirrors.is_empty() {

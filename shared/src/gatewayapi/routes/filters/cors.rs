@@ -1,4 +1,4 @@
-//! The filter CORS: which other origins may use a route, and the route that answers browsers that ask first.
+//! The CORS filter: which other origins may use a route, and the extra route for preflight requests.
 
 use crate::api::duration::Duration;
 use crate::api::gateway_api::http_route_rule_filter::{HttpCorsFilter, HttpRouteRuleFilter};
@@ -11,7 +11,7 @@ use crate::ir::route::string_match::StringMatch;
 use crate::ir::security::cors::Cors;
 use crate::values::RegularExpression;
 
-/// Sets the cross-origin rules; of two such filters the later one counts.
+/// Sets the CORS policy; of two CORS filters the later one wins.
 pub fn apply(_: &Scope<'_, '_>, _: Place<'_>, filter: &HttpRouteRuleFilter, filters: &mut Filters) -> Vec<RouteFault> {
     if let Some(cors) = &filter.cors {
         filters.cors = Some(translate(cors));
@@ -32,7 +32,7 @@ fn translate(filter: &HttpCorsFilter) -> Cors {
     }
 }
 
-/// An origin; `*` in it stands for anything.
+/// A matcher for an origin, in which `*` is a wildcard.
 fn origin_match(origin: &str) -> StringMatch {
     if origin.contains('*') {
         StringMatch { safe_regex: Some(RegularExpression::of_wildcard(origin)), ..StringMatch::default() }
@@ -41,8 +41,8 @@ fn origin_match(origin: &str) -> StringMatch {
     }
 }
 
-/// The route that answers browsers' preflight requests beside `route`, if it needs one: it has CORS, and its own match asks for
-/// another method than OPTIONS. Browsers send no cookies with a preflight request, so a match on cookies gets none.
+/// An extra route for preflight requests, if `route` needs one: it has CORS and matches a method other than OPTIONS.
+/// Browsers send no cookies with a preflight request, so a route that matches on cookies gets none.
 #[must_use]
 pub fn preflight(route: &IrRoute) -> Option<IrRoute> {
     let method = route.header_matches.iter().find(|header| header.name == ":method")?;
@@ -62,7 +62,7 @@ pub fn preflight(route: &IrRoute) -> Option<IrRoute> {
     })
 }
 
-/// A header that is there, whatever it says.
+/// Matches a header that is present, with any value.
 fn there(name: &str) -> StringMatch {
     let anything = RegularExpression::of_wildcard("*");
     StringMatch { name: name.to_owned(), safe_regex: Some(anything), ..StringMatch::default() }

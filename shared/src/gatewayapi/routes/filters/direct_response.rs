@@ -1,4 +1,4 @@
-//! `directResponse` of an HTTPRouteFilter: an answer without a backend.
+//! `directResponse` of an HTTPRouteFilter: a response without a backend.
 
 use std::ops::RangeInclusive;
 
@@ -14,14 +14,14 @@ use crate::gatewayapi::routes::scope::Scope;
 use crate::ir::route::custom_response::CustomResponse;
 use crate::ir::route::header::AddHeader;
 
-/// Statuses Envoy answers with by itself.
+/// The status codes Envoy allows in a direct response.
 const STATUSES: RangeInclusive<i64> = 200..=599;
 
-/// Sets the response. Its headers are those of the rule's responses.
+/// Sets the direct response. Its headers are added to the rule's response headers.
 ///
 /// # Errors
-/// The ConfigMap with the body isn't there or is empty, or a header or the status can't be sent. Paths begin at the HTTPRouteFilter's
-/// `spec`.
+/// The ConfigMap with the body is missing or empty, or a header or the status is invalid. Paths are relative to the
+/// HTTPRouteFilter's `spec`.
 pub fn apply(
     scope: &Scope<'_, '_>,
     response: &HttpDirectResponseFilter,

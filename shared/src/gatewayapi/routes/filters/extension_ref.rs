@@ -1,4 +1,4 @@
-//! The filter ExtensionRef: an HTTPRouteFilter in the route's namespace, and what its parts do, or an object for an extension
+//! The ExtensionRef filter: refers to an HTTPRouteFilter in the route's namespace, or to an object for an extension
 //! server.
 
 use crate::api::gateway_api::http_route_rule_filter::HttpRouteRuleFilter;
@@ -10,8 +10,7 @@ use crate::gatewayapi::routes::filters::{Filters, Place, credential_injection, d
 use crate::gatewayapi::routes::rules::outcome::reason;
 use crate::gatewayapi::routes::scope::Scope;
 
-/// Adds what the object it refers to says. An object that isn't there, or isn't of a kind we know, has requests
-/// answered with 500.
+/// Applies the referenced object. If it is missing or of an unknown kind, requests get a 500 response.
 pub fn apply(
     scope: &Scope<'_, '_>,
     _: Place<'_>,
@@ -94,8 +93,8 @@ fn spec(
 }
 
 impl RouteFault {
-    /// The same fault, found in the HTTPRouteFilter `key`: its path is inside that object, so the words say so, and the
-    /// route's own path ends at the reference.
+    /// Attributes the fault to the HTTPRouteFilter `key`. The path inside that object moves into the message, and the
+    /// path in the route ends at the reference.
     fn about(mut self, key: &ObjectKey) -> Self {
         let inside = std::mem::take(&mut self.diagnostic.path);
         if inside.is_root() {

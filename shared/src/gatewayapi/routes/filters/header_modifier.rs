@@ -37,8 +37,8 @@ pub fn responses(
         .collect()
 }
 
-/// Adds what `filter` says to the headers there are. The first mention of a header counts; names are compared without
-/// case. Headers that can't be changed are faults, and the others are still changed. Paths begin in the filter's own
+/// Adds the changes in `filter` to `add` and `remove`. The first mention of a header wins; names are case-insensitive.
+/// A header that can't be modified is a fault, and the others still apply. Paths are relative to the filter's own
 /// field.
 fn modify(filter: &HttpHeaderFilter, add: &mut Vec<AddHeader>, remove: &mut Vec<String>) -> Vec<RouteFault> {
     let mut faults = Vec::new();
@@ -69,10 +69,10 @@ fn unsupported(path: FieldPath, message: String) -> RouteFault {
     RouteFault::accepted(path, reason::UNSUPPORTED_VALUE, message)
 }
 
-/// The header as it is added.
+/// Validates a header to add or set, and converts it to IR.
 ///
 /// # Errors
-/// The field of it that is wrong, and why.
+/// The name of the invalid field, and a message.
 pub fn added(header: &HttpHeader, append: bool) -> Result<AddHeader, (&'static str, String)> {
     let HttpHeader { name, value } = header;
     if let Some(message) = name_fault(name) {

@@ -1,4 +1,4 @@
-//! The filter RequestMirror: copies of requests to another backend, whose answers don't matter.
+//! The RequestMirror filter: copies requests to another backend and ignores its responses.
 
 use std::sync::Arc;
 
@@ -38,7 +38,7 @@ pub fn apply(
     Vec::new()
 }
 
-/// How many requests are copied, in percent; all of them where it isn't said.
+/// The percentage of requests to mirror; `None` means all.
 fn percentage(percent: Option<i32>, fraction: Option<&Fraction>) -> Option<f32> {
     #[expect(clippy::cast_precision_loss, reason = "Envoy Gateway counts in 32 bits, and these numbers are small")]
     let float = |number: i32| number as f32;

@@ -1,4 +1,4 @@
-//! The filters of a rule or backendRef: one registry, in which each kind of filter stands once.
+//! The filters of a rule or backendRef, with one registry entry for each filter type.
 
 pub mod conflicts;
 pub mod cors;
@@ -28,7 +28,7 @@ use crate::ir::route::redirect::Redirect;
 use crate::ir::route::url_rewrite::UrlRewrite;
 use crate::ir::security::cors::Cors;
 
-/// What the filters seen so far amount to.
+/// The combined effect of the filters processed so far.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Filters {
     /// A response without a backend; once there is one, further filters don't matter.
@@ -51,16 +51,16 @@ pub struct Filters {
     pub mirrors: Vec<MirrorPolicy>,
     /// Cross-origin rules.
     pub cors: Option<Cors>,
-    /// Conditions on requests besides those of the rule.
+    /// Request matches in addition to the rule's own.
     pub matches: Vec<HttpRouteMatchFilter>,
-    /// Objects for extension servers, which get the route with them.
+    /// Objects that are sent to extension servers with the route.
     pub extension_refs: Vec<UnstructuredRef>,
 }
 
-/// What a filter is applied to: the rule it belongs to and its place there.
+/// The location of a filter: its rule and its index there.
 #[derive(Clone, Copy, Debug)]
 pub struct Place<'p> {
-    /// The IR name of the rule; what the filter makes is named after it.
+    /// The IR name of the rule, used to name what the filter generates.
     pub rule: &'p str,
     /// Its index in the list of filters.
     pub index: usize,
@@ -72,7 +72,7 @@ struct Step {
     kind: &'static str,
     /// Whether GRPCRoutes have it too.
     grpc: bool,
-    /// Adds it to what is there. Faults have paths that begin at the filter.
+    /// Applies the filter to the accumulated `Filters`. Fault paths are relative to the filter.
     apply: fn(&Scope<'_, '_>, Place<'_>, &HttpRouteRuleFilter, &mut Filters) -> Vec<RouteFault>,
 }
 
@@ -87,8 +87,8 @@ const STEPS: &[Step] = &[
     Step { kind: "ExtensionRef", grpc: true, apply: extension_ref::apply },
 ];
 
-/// What the filters of a rule (IR name `rule`) or backendRef amount to, and what is wrong with them. Faults have paths
-/// that begin at the rule.
+/// The combined effect of the filters of a rule (IR name `rule`) or backendRef, and their faults. Fault paths are
+/// relative to the rule.
 #[must_use]
 pub fn filters(scope: &Scope<'_, '_>, rule: &str, list: &[HttpRouteRuleFilter]) -> (Filters, Vec<RouteFault>) {
     let mut filters = Filters::default();
@@ -114,13 +114,13 @@ pub fn filters(scope: &Scope<'_, '_>, rule: &str, list: &[HttpRouteRuleFilter]) 
 }
 
 impl Filters {
-    /// Has requests answered with 500, because a filter can't do what it was meant to do.
+    /// Makes the rule respond with 500, because a filter can't be applied.
     fn refuse(&mut self, fault: RouteFault) -> RouteFault {
         self.direct_response = Some(CustomResponse { status_code: Some(500), ..CustomResponse::default() });
         fault
     }
 
-    /// Puts the filters on an IR route.
+    /// Applies the filters to an IR route.
     pub fn put_on(&self, route: &mut IrRoute) {
         let Self {
             direct_response,

@@ -42,14 +42,14 @@ pub fn check_kinds(filters: &[HttpRouteRuleFilter]) -> Result<(), RouteFault> {
     Ok(())
 }
 
-/// Whether the filter refers to an HTTPRouteFilter. Extension servers get routes, not single backends of them.
+/// Whether the filter refers to an HTTPRouteFilter. Extension server filters apply to routes, not to single backends.
 fn is_known(filter: &HttpRouteRuleFilter) -> bool {
     filter.extension_ref.as_ref().is_some_and(|reference| {
         reference.group == HttpRouteFilterResource::GROUP && reference.kind == HttpRouteFilterResource::KIND
     })
 }
 
-/// What the filters amount to for the backend's cluster.
+/// The combined effect of the filters on the backend's cluster.
 ///
 /// # Errors
 /// The first filter that can't be used.

@@ -47,7 +47,7 @@ fn translate(filter: &HttpRequestRedirectFilter) -> Result<Redirect, RouteFault>
             let message = format!("can't redirect with status {code}, use 301, 302, 303, 307 or 308");
             return Err(unsupported("statusCode", message));
         }
-        // The CRD's default. Envoy's own is 301, which browsers keep for ever.
+        // The CRD's default. Envoy's default is 301, which browsers cache forever.
         None => Some(302),
     };
     Ok(Redirect {
@@ -59,7 +59,7 @@ fn translate(filter: &HttpRequestRedirectFilter) -> Result<Redirect, RouteFault>
     })
 }
 
-/// The change of the path; nothing where its value is missing.
+/// The path modifier; `None` if its value is missing.
 fn path_modifier(path: &ApiPathModifier) -> Result<Option<HttpPathModifier>, RouteFault> {
     let ApiPathModifier { r#type, replace_full_path, replace_prefix_match } = path;
     match r#type {
@@ -73,7 +73,7 @@ fn path_modifier(path: &ApiPathModifier) -> Result<Option<HttpPathModifier>, Rou
     }
 }
 
-/// A path modifier of a type that isn't one.
+/// The fault for an unknown path modifier type.
 pub fn unknown_path_type(written: &str) -> RouteFault {
     let message = format!("{written:?} is no way to change a path, use ReplaceFullPath or ReplacePrefixMatch");
     RouteFault::accepted(FieldPath::field("type"), reason::UNSUPPORTED_VALUE, message)

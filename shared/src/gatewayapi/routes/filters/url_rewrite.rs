@@ -23,7 +23,7 @@ pub fn apply(_: &Scope<'_, '_>, _: Place<'_>, filter: &HttpRouteRuleFilter, filt
     fault.into_iter().collect()
 }
 
-/// A second rewrite of what is rewritten already.
+/// The fault for rewriting the host or the path twice.
 pub fn twice() -> RouteFault {
     let message = "a rule rewrites the host once and the path once: remove this rewrite or the one before it";
     RouteFault::accepted(FieldPath::root(), reason::UNSUPPORTED_VALUE, message)
@@ -61,7 +61,7 @@ pub fn extended_host(rewrite: &UrlRewrite) -> bool {
         .is_some_and(|host| host.header.is_some() || host.backend.is_some() || host.path_regex.is_some())
 }
 
-/// Adds the rewrite to what is there. What is wrong with the path leaves the host rewritten.
+/// Merges the rewrite into `there`. If the path is invalid, the host rewrite still applies.
 fn merge(filter: &HttpUrlRewriteFilter, there: &mut Option<UrlRewrite>) -> Result<(), RouteFault> {
     let HttpUrlRewriteFilter { hostname, path } = filter;
     if let Some(name) = hostname {
@@ -81,7 +81,7 @@ fn merge(filter: &HttpUrlRewriteFilter, there: &mut Option<UrlRewrite>) -> Resul
     Ok(())
 }
 
-/// The change of the path: exactly the value that its type asks for.
+/// The path modifier. Only the value field that matches its type may be set, and it is required.
 fn path_modifier(path: &ApiPathModifier) -> Result<HttpPathModifier, RouteFault> {
     let ApiPathModifier { r#type, replace_full_path, replace_prefix_match } = path;
     let fault = |field: &'static str, message: String| {

@@ -12,10 +12,11 @@ use crate::gatewayapi::routes::rules::outcome::reason;
 use crate::ir::route::url_rewrite::{ExtendedHttpPathModifier, HttpHostModifier, RegexMatchReplace, UrlRewrite};
 use crate::values::RegularExpression;
 
-/// Adds the rewrite to what is there.
+/// Merges the rewrite into `filters`.
 ///
 /// # Errors
-/// It rewrites what is rewritten already, or a value is missing or wrong. Paths begin at the HTTPRouteFilter's `spec`.
+/// The host or path is already rewritten, or a value is missing or invalid. Paths are relative to the HTTPRouteFilter's
+/// `spec`.
 pub fn merge(rewrite: &EnvoyHttpUrlRewriteFilter, filters: &mut Filters) -> Result<(), RouteFault> {
     let EnvoyHttpUrlRewriteFilter { hostname, path, append_x_forwarded_host } = rewrite;
     if filters.url_rewrite.as_ref().is_some_and(|there| conflicts(rewrite, there)) {

@@ -8,16 +8,16 @@ use crate::gatewayapi::routes::filters::of_backend as filters;
 use crate::gatewayapi::routes::scope::Scope;
 use crate::ir::destination::DestinationSetting;
 
-/// What a backendRef became.
+/// A translated backendRef.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Destination {
     /// The setting; name and weight alone where there is a fault.
     pub setting: DestinationSetting,
-    /// Why there is nothing behind the reference. The path begins at the reference.
+    /// Why the reference can't be used. The path is relative to the reference.
     pub fault: Option<RouteFault>,
 }
 
-/// The setting `name` for a backendRef; name and weight are all there is of one with weight 0.
+/// The setting `name` for a backendRef. With weight 0 it has only a name and a weight.
 #[must_use]
 pub fn destination(scope: &Scope<'_, '_>, target: &Target<'_>, name: Arc<str>) -> Destination {
     let weight = target.weight.map_or(1, |weight| u32::try_from(weight).unwrap_or(0));

@@ -12,13 +12,12 @@ use crate::ir::route::http::HttpRoute as IrRoute;
 use crate::ir::route::string_match::StringMatch;
 use crate::values::RegularExpression;
 
-/// A match of a rule: what tells its kind of route from others.
+/// One match of a rule: the part that differs between route kinds.
 pub trait RequestMatch: Clone {
-    /// Puts its conditions on an IR route.
+    /// Applies its conditions to an IR route.
     ///
     /// # Errors
-    /// A kind of comparison that isn't served, or a regular expression that Envoy wouldn't take. The path begins at the
-    /// match.
+    /// An unsupported match type, or a regular expression that Envoy would reject. The path is relative to the match.
     fn put_on(&self, route: &mut IrRoute) -> Result<(), RouteFault>;
 }
 
@@ -45,10 +44,10 @@ pub fn combinations<'r, M>(rule: &'r [M], filters: &'r [HttpRouteMatchFilter]) -
     }
 }
 
-/// Puts the conditions of one combination on an IR route.
+/// Applies the conditions of one combination to an IR route.
 ///
 /// # Errors
-/// A kind of comparison that isn't served, or a regular expression that Envoy wouldn't take. The path begins at the rule.
+/// An unsupported match type, or a regular expression that Envoy would reject. The path is relative to the rule.
 pub fn put_on<M: RequestMatch>(route: &mut IrRoute, combination: Combination<'_, M>) -> Result<(), RouteFault> {
     if let Some((index, rule)) = combination.rule {
         rule.put_on(route).map_err(|fault| fault.within_item("matches", index))?;
@@ -57,10 +56,10 @@ pub fn put_on<M: RequestMatch>(route: &mut IrRoute, combination: Combination<'_,
     Ok(())
 }
 
-/// The cookies as the IR compares them.
+/// Converts cookie matches to IR.
 ///
 /// # Errors
-/// A regular expression that Envoy wouldn't take. The path begins at the rule.
+/// A regular expression that Envoy would reject. The path is relative to the rule.
 fn cookie_matches(cookies: &[HttpCookieMatch]) -> Result<Vec<StringMatch>, RouteFault> {
     cookies
         .iter()
@@ -136,7 +135,7 @@ pub(in crate::gatewayapi::routes) fn unknown_type(written: &str, known: &str) ->
     RouteFault::accepted(FieldPath::field("type"), reason::UNSUPPORTED_VALUE, message)
 }
 
-/// Equality with `value`.
+/// An exact match on `value`.
 pub(in crate::gatewayapi::routes) fn exact(name: &str, value: &str) -> StringMatch {
     StringMatch { name: name.to_owned(), exact: Some(value.to_owned()), ..StringMatch::default() }
 }
@@ -146,7 +145,7 @@ pub(super) fn regular(name: &str, value: &str, path: impl FnOnce() -> FieldPath)
     Ok(StringMatch { name: name.to_owned(), safe_regex: Some(expression(value, path)?), ..StringMatch::default() })
 }
 
-/// The regular expression `value`, or a fault at `path` where Envoy wouldn't take it.
+/// The regular expression `value`, or a fault at `path` if Envoy would reject it.
 pub(in crate::gatewayapi::routes) fn expression(
     value: &str,
     path: impl FnOnce() -> FieldPath,

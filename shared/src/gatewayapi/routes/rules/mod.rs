@@ -1,4 +1,4 @@
-//! One rule of an HTTPRoute or GRPCRoute → its IR routes, without hostnames, and where they go.
+//! Translates one rule of an HTTPRoute or GRPCRoute into IR routes, without hostnames, and their destination.
 
 use std::sync::Arc;
 
@@ -31,16 +31,16 @@ pub mod session_persistence;
 pub mod shared_clusters;
 pub mod timeout;
 
-/// What one rule became, wherever the route is attached.
+/// One translated rule, independent of where the route is attached.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RuleRoutes {
-    /// Its IR routes, match by match, without hostnames.
+    /// Its IR routes, in match order, without hostnames.
     pub routes: Vec<IrRoute>,
-    /// Where they forward to instead, where clusters are shared.
+    /// The destination to use instead when clusters are shared.
     pub shared: Option<Shared>,
 }
 
-/// All rules of a route.
+/// Translates all rules of a route.
 #[must_use]
 pub fn rules<M: RequestMatch>(scope: &Scope<'_, '_>, route: &RequestRoute<M>) -> Rules<Vec<RuleRoutes>>
 where
@@ -60,21 +60,21 @@ where
     rules
 }
 
-/// One rule's part.
+/// One translated rule and its faults.
 #[derive(Default)]
 struct Rule {
     made: RuleRoutes,
     faults: Vec<RouteFault>,
 }
 
-/// A rule that proxies refuse.
+/// A rule that proxies rejected.
 struct Refused {
     fault: RouteFault,
-    /// Whether it is what the rule matches that they refuse: then there is nothing that could answer 500.
+    /// Whether its matches were rejected. Then no route is left that could respond with 500.
     by_its_matches: bool,
 }
 
-/// What of the rule `index` proxies refuse. A field of no rule counts for all of them.
+/// The rejection by proxies that applies to rule `index`, if any. A field outside the rules affects all rules.
 fn refused(metadata: &ObjectMeta, index: usize) -> Option<Refused> {
     let Refusal { path, message } = metadata.refused.as_deref()?;
     let field = if path.starts_with("spec.rules[") {
@@ -158,23 +158,23 @@ fn rule_name(scope: &Scope<'_, '_>, index: usize) -> String {
     format!("{kind}/{}/{}/rule/{index}", scope.route.namespace, scope.route.name)
 }
 
-/// The rule that an IR route, and so Envoy's, is made of: `httproute/shop/checkout/rule/1/match/0/*`.
+/// The rule index in the name of an IR or Envoy route, such as `httproute/shop/checkout/rule/1/match/0/*`.
 pub(crate) fn rule_of(name: &str) -> Option<usize> {
     let mut steps = name.split('/').skip(3);
     steps.next().filter(|step| *step == "rule").and_then(|_| steps.next()?.parse().ok())
 }
 
-/// Whether Envoy answers itself.
+/// Whether Envoy responds itself, with a direct response or a redirect.
 fn is_answered(route: &IrRoute) -> bool {
     route.direct_response.is_some() || route.redirect.is_some()
 }
 
-/// An answer with nothing but a status.
+/// A direct response with only a status code.
 pub(super) fn status(code: u32) -> Box<CustomResponse> {
     Box::new(CustomResponse { status_code: Some(code), ..CustomResponse::default() })
 }
 
-/// A rule that proxies refuse answers 500: nothing is left of it but what it matches, if it isn't that.
+/// A rule that proxies rejected responds with 500. Only its matches are kept, unless they were what was rejected.
 fn without_what_is_refused<M: RequestMatch>(
     kind: RouteKind,
     rule: &RequestRouteRule<M>,
@@ -199,7 +199,8 @@ fn without_what_is_refused<M: RequestMatch>(
     Rule { made: RuleRoutes { routes, shared: None }, faults: vec![fault] }
 }
 
-/// One IR route for each combination of matches, with the rule's features; a rule without matches takes every request.
+/// One IR route for each combination of matches, with the rule's features. A rule without matches matches every
+/// request.
 fn matched_routes<M: RequestMatch>(
     kind: RouteKind,
     rule: &RequestRouteRule<M>,
@@ -241,7 +242,8 @@ fn matched_routes<M: RequestMatch>(
     Ok(routes)
 }
 
-/// What a rule replaces is written out: no path is the prefix `/`, and the slash at the end of another isn't part of it.
+/// Normalizes the prefix that a rewrite or redirect replaces: a missing path becomes the prefix `/`, and any other
+/// prefix loses its trailing slash.
 fn write_out_replaced_prefix(route: &mut IrRoute) {
     let rewrite = route.url_rewrite.as_ref().and_then(|rewrite| rewrite.path.as_ref()).map(|path| &path.path);
     let redirect = route.redirect.as_ref().and_then(|redirect| redirect.path.as_ref());
@@ -256,12 +258,12 @@ fn write_out_replaced_prefix(route: &mut IrRoute) {
     }
 }
 
-/// The backends of a rule that take part in the traffic.
+/// The backends of a rule that have a non-zero weight.
 struct Backends {
     settings: Vec<DestinationSetting>,
     /// For each setting the cluster it can share.
     clusters: Vec<Option<Arc<str>>>,
-    /// `namespace/name` of each backendRef, and nothing for one with weight 0.
+    /// `namespace/name` of each backendRef; empty for one with weight 0.
     names: Vec<String>,
     weights: BackendWeights,
     /// Whether a reference is broken, and whether one has no endpoints.
@@ -269,7 +271,7 @@ struct Backends {
     without_endpoints: bool,
     /// How many references there are, those with weight 0 included.
     refs: usize,
-    /// Those that an extension server makes clusters of.
+    /// The custom backends, whose clusters an extension server builds.
     extension_refs: Vec<UnstructuredRef>,
 }
 
@@ -299,7 +301,7 @@ fn backends(scope: &Scope<'_, '_>, rule: &str, refs: &[HttpBackendRef], faults: 
                 backends.without_endpoints = true;
             } else {
                 backends.broken = true;
-                // Callers by gRPC are told that a broken backend is unavailable, as they are of one without endpoints.
+                // gRPC clients get `UNAVAILABLE` for an invalid backend, as they do for one without endpoints.
                 setting.invalid = scope.kind != RouteKind::Grpc;
             }
             faults.push(fault.within_item("backendRefs", index));
@@ -323,7 +325,7 @@ fn backends(scope: &Scope<'_, '_>, rule: &str, refs: &[HttpBackendRef], faults: 
     backends
 }
 
-/// Adds the weight of a setting to those of its sort.
+/// Adds a setting's weight to the total for its category: valid, invalid or without endpoints.
 fn count(weights: &mut BackendWeights, setting: &DestinationSetting) {
     let sum = if setting.invalid {
         &mut weights.invalid
@@ -336,7 +338,8 @@ fn count(weights: &mut BackendWeights, setting: &DestinationSetting) {
 }
 
 impl Backends {
-    /// Forwards requests where a usable backend has a share; 503 is for backends without endpoints, 500 for all else.
+    /// Forwards requests if a usable backend has a non-zero weight. Otherwise responds with 503 if backends only lack
+    /// endpoints, and with 500 in all other cases.
     fn verdict(&self, filters: &Filters, faults: &mut Vec<RouteFault>) -> Verdict {
         if self.weights.valid == 0 {
             return Verdict::Answer(if self.without_endpoints && !self.broken { 503 } else { 500 });
@@ -349,7 +352,7 @@ impl Backends {
             .and_then(|rewrite| rewrite.host.as_ref())
             .is_some_and(|host| host.path_regex.is_some());
         let fault = if host_from_path {
-            // The host would come from the path, where nothing keeps it away from loopback addresses.
+            // The host would come from the path, where nothing blocks loopback addresses.
             let message =
                 "a dynamic resolver can't take its host from the path: remove the hostname rewrite of type PathRegex";
             RouteFault::reference(FieldPath::field("filters"), reason::UNSUPPORTED_VALUE, message)
@@ -365,7 +368,8 @@ impl Backends {
     }
 }
 
-/// The name that the statistics of rule `rule` go by, if the EnvoyProxy has a pattern for it (`telemetry.metrics.clusterStatName`). `backends` are `namespace/name`.
+/// The stat name of rule `rule`, if the EnvoyProxy has a pattern for it (`telemetry.metrics.clusterStatName`).
+/// `backends` are `namespace/name`.
 fn stat_name(scope: &Scope<'_, '_>, rule: usize, rule_name: Option<&str>, backends: &[String]) -> Option<String> {
     let metrics = scope.envoy_proxy()?.telemetry.as_ref()?.metrics.as_ref()?;
     let pattern = metrics.cluster_stat_name.as_deref().filter(|pattern| !pattern.is_empty())?;

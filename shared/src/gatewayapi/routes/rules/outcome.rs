@@ -1,4 +1,4 @@
-//! Faults of a rule: what is wrong, and the condition it speaks through.
+//! Faults of a rule: what is wrong, and which condition reports it.
 
 use serde_json::Value;
 
@@ -6,11 +6,11 @@ use crate::api::kubernetes::metadata::ObjectKey;
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::gatewayapi::decision::{FaultCondition, RouteFault};
 
-/// Reasons of route conditions that Envoy Gateway and the Gateway API give.
+/// The route condition reasons used by Envoy Gateway and the Gateway API.
 pub mod reason {
-    /// A value or a combination of values isn't served.
+    /// A value or a combination of values isn't supported.
     pub const UNSUPPORTED_VALUE: &str = "UnsupportedValue";
-    /// A reference has an option that isn't served.
+    /// A reference has an unsupported option.
     pub const UNSUPPORTED_REF_VALUE: &str = "UnsupportedRefValue";
     /// Filters of one rule exclude each other.
     pub const INCOMPATIBLE_FILTERS: &str = "IncompatibleFilters";
@@ -20,7 +20,7 @@ pub mod reason {
     pub const REF_NOT_PERMITTED: &str = "RefNotPermitted";
     /// The backend isn't there.
     pub const BACKEND_NOT_FOUND: &str = "BackendNotFound";
-    /// A backend that is there can't be used.
+    /// The backend exists but can't be used.
     pub const INVALID_BACKEND_REF: &str = "InvalidBackendRef";
     /// TLS towards a backend can't be set up.
     pub const INVALID_BACKEND_TLS: &str = "InvalidBackendTLS";
@@ -34,7 +34,7 @@ pub mod reason {
     pub const UNSUPPORTED_ADDRESS_TYPE: &str = "UnsupportedAddressType";
     /// An address can't be used.
     pub const INVALID_ADDRESS: &str = "InvalidAddress";
-    /// The backend is there and has no endpoints.
+    /// The backend exists but has no endpoints.
     pub const ENDPOINTS_NOT_FOUND: &str = "EndpointsNotFound";
 }
 
@@ -45,7 +45,7 @@ impl RouteFault {
         Self { condition: FaultCondition::Accepted, diagnostic: Diagnostic::new(path, reason, message) }
     }
 
-    /// A reference that leads nowhere.
+    /// A fault for a reference that can't be resolved.
     #[must_use]
     pub fn reference(path: FieldPath, reason: &'static str, message: impl Into<String>) -> Self {
         Self { condition: FaultCondition::ResolvedRefs, diagnostic: Diagnostic::new(path, reason, message) }
@@ -60,35 +60,35 @@ impl RouteFault {
         }
     }
 
-    /// The same fault, seen from inside the field `name`.
+    /// The same fault, with the field `name` prepended to its path.
     #[must_use]
     pub fn within(mut self, name: &'static str) -> Self {
         self.diagnostic = self.diagnostic.within(name);
         self
     }
 
-    /// The same fault, seen from inside element `index` of the list `name`.
+    /// The same fault, with element `index` of the list `name` prepended to its path.
     #[must_use]
     pub fn within_item(mut self, name: &'static str, index: usize) -> Self {
         self.diagnostic = self.diagnostic.within_item(name, index);
         self
     }
 
-    /// The same fault, which lies in a field of another object ([`Diagnostic::lies_in`]).
+    /// The same fault, with its origin in a field of another object ([`Diagnostic::lies_in`]).
     #[must_use]
     pub fn lies_in(mut self, kind: &'static str, key: &ObjectKey, path: FieldPath) -> Self {
         self.diagnostic = self.diagnostic.lies_in(kind, key, path);
         self
     }
 
-    /// The same fault, and what its field was probably to hold, if that is plain.
+    /// The same fault, with a suggested value for its field, if there is an obvious one.
     #[must_use]
     pub fn meaning(mut self, value: Option<impl Into<Value>>) -> Self {
         self.diagnostic = self.diagnostic.meaning(value);
         self
     }
 
-    /// The same fault, speaking through `ResolvedRefs`.
+    /// The same fault, reported in `ResolvedRefs`.
     #[must_use]
     pub fn as_reference(mut self) -> Self {
         self.condition = FaultCondition::ResolvedRefs;

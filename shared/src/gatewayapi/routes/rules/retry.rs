@@ -1,4 +1,4 @@
-//! When a request is tried again (`rules[].retry`).
+//! Request retries (`rules[].retry`).
 
 use crate::api::gateway_api::http_route::RequestRouteRule;
 use crate::ir::traffic::retry::{BackOffPolicy, PerRetryPolicy, Retry, RetryOn};

@@ -1,4 +1,4 @@
-//! How a client stays with its endpoint (`rules[].sessionPersistence`).
+//! Session persistence: keeps a client on the same endpoint (`rules[].sessionPersistence`).
 
 use crate::api::gateway_api::session_persistence::{
     CookieLifetimeType, SessionPersistence as ApiSession, SessionPersistenceType,
@@ -10,12 +10,12 @@ use crate::ir::route::session_persistence::{
     CookieBasedSessionPersistence, HeaderBasedSessionPersistence, SessionPersistence,
 };
 
-/// The session of a rule. Envoy needs a name, so one is made from the rule's where none is given.
+/// The session persistence of a rule. Envoy needs a session name, so the default is derived from the rule's name.
 ///
 /// # Errors
-/// The type isn't one we know. The path begins at the rule.
+/// The type is unknown. The path is relative to the rule.
 pub fn session_persistence(session: &ApiSession, rule_name: &str) -> Result<SessionPersistence, RouteFault> {
-    // A slash can't stand in the name of a header or cookie.
+    // Header and cookie names can't contain a slash.
     let name = session.session_name.clone().unwrap_or_else(|| rule_name.replace('/', "-"));
     match &session.r#type {
         None | Some(SessionPersistenceType::Cookie) => {

@@ -1,4 +1,5 @@
-//! `mergeBackends`: whoever refers to one backend under one Gateway shares its cluster, as long as all want the same of it.
+//! `mergeBackends`: routes of one Gateway that refer to the same backend share its cluster, provided they need the same
+//! cluster settings.
 
 use std::sync::Arc;
 
@@ -17,16 +18,16 @@ use crate::gatewayapi::policies::attachment::applied::Applied;
 use crate::gatewayapi::routes::scope::Scope;
 use crate::ir::destination::{BackendCluster, BackendClusterRef, DestinationSetting, RouteDestination};
 
-/// What a rule forwards to where its clusters are shared.
+/// A rule's destination when its clusters are shared.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Shared {
-    /// The destination, which refers to them.
+    /// The destination, which refers to the shared clusters.
     pub destination: Arc<RouteDestination>,
     /// The clusters, as this rule would make them.
     pub clusters: Vec<Arc<BackendCluster>>,
 }
 
-/// The name of the cluster that everybody shares who refers to what `target` leads to; none where the rule needs one of its own.
+/// The name of the shared cluster for the backend `target`; `None` if the rule needs its own cluster.
 #[must_use]
 pub fn name(scope: &Scope<'_, '_>, target: &Target<'_>, setting: &DestinationSetting) -> Option<Arc<str>> {
     let gateway = scope.gateway?;
@@ -35,7 +36,7 @@ pub fn name(scope: &Scope<'_, '_>, target: &Target<'_>, setting: &DestinationSet
     if !served || setting.is_dynamic_resolver || setting.is_custom_backend || setting.filters.is_some() {
         return None;
     }
-    // Routes that don't say otherwise reach their backends as the Gateway wants it.
+    // Shared clusters use the Gateway's routing type, so a rule that overrides it can't share.
     if scope.is_routed_apart() {
         return None;
     }
@@ -59,8 +60,7 @@ fn labels<'a>(scope: &Scope<'_, 'a>, kind: &str, key: &ObjectKey) -> Option<&'a 
     }
 }
 
-/// Whether backends of one rule have to stay in one cluster: to fall back from one to another, to be found by a hash, or to keep
-/// a client where it is.
+/// Whether the backends of one rule must stay in one cluster: for failover, consistent hashing or session persistence.
 #[must_use]
 pub fn stay_together(scope: &Scope<'_, '_>, settings: &[DestinationSetting], keeps_clients: bool) -> bool {
     let by_hash =
@@ -72,7 +72,7 @@ fn is_hashed(spec: &Value) -> bool {
     spec.pointer("/loadBalancer/type").and_then(Value::as_str) == Some("ConsistentHash")
 }
 
-/// The destination with shared clusters for those settings that have the `names` of some.
+/// The destination, with each setting that has an entry in `names` replaced by a reference to that shared cluster.
 #[must_use]
 pub fn shared(destination: &RouteDestination, names: &[Option<Arc<str>>]) -> Option<Shared> {
     if names.iter().all(Option::is_none) {
@@ -90,7 +90,7 @@ pub fn shared(destination: &RouteDestination, names: &[Option<Arc<str>>]) -> Opt
             clusters.push(Arc::new(BackendCluster {
                 name: Arc::clone(name),
                 metadata: setting.metadata.clone(),
-                // A weight is the business of each who refers to it.
+                // The weight belongs to each reference, not to the shared cluster.
                 setting: Some(DestinationSetting { name: Arc::clone(name), weight: None, ..setting.clone() }),
                 traffic: None,
                 use_client_protocol: None,
@@ -100,7 +100,7 @@ pub fn shared(destination: &RouteDestination, names: &[Option<Arc<str>>]) -> Opt
     Some(Shared { destination: Arc::new(made), clusters })
 }
 
-/// Whether a rule, for which these policies count, wants more of its clusters than the Gateway does, or something else.
+/// Whether a rule with these effective policies needs cluster settings that differ from the Gateway's.
 #[must_use]
 pub fn stands_apart(listener: &ListenerContext, policies: &[Arc<Applied>]) -> bool {
     let is_own = |applied: &Applied| !listener.above.iter().any(|above| above.policy.id == applied.policy);

@@ -3,7 +3,7 @@
 use crate::api::duration::Duration;
 use crate::api::gateway_api::http_route::RequestRouteRule;
 
-/// The time-out of a rule. Where the rule retries, `backendRequest` is that of each attempt instead.
+/// The timeout of a rule. If the rule has retries, `backendRequest` is the per-try timeout instead.
 #[must_use]
 pub fn timeout<M>(rule: &RequestRouteRule<M>) -> Option<Duration> {
     let timeouts = rule.timeouts.as_ref()?;

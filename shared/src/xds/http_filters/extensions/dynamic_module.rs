@@ -23,7 +23,7 @@ pub(in crate::xds::http_filters) fn chain(
     let all = crate::xds::http_filters::first_by_name(chained.routes.iter().flat_map(|route| modules(route)), |one| {
         &one.name
     });
-    // Routes whose module can't be described are closed.
+    // Routes whose module config can't be built are closed.
     Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
 }
 
@@ -33,7 +33,7 @@ pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute,
     }
 }
 
-/// What of the modules can't be described to Envoy.
+/// Checks that the filter config of each of the route's modules can be built.
 pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     modules(source).iter().try_for_each(|one| filter(one).map(drop))
 }

@@ -1,4 +1,4 @@
-//! Services that read and change requests and responses: one filter for each, off until a route turns it on.
+//! External processors: one filter for each, disabled until a route enables it.
 
 use crate::api::envoy_extension_policy::ext_proc::ExtProcBodyProcessingMode;
 use crate::ir::extensions::ext_proc::ExtProc;
@@ -18,7 +18,7 @@ use crate::xds::message::pb::types::HttpStatus;
 use crate::xds::message::values::{duration, seconds};
 use crate::xds::problem::Invalid;
 
-/// How long a whole conversation about a request may take.
+/// The timeout of the whole gRPC stream for one request.
 const TIMEOUT_SECONDS: i64 = 10;
 
 pub(in crate::xds::http_filters) fn chain(
@@ -29,7 +29,7 @@ pub(in crate::xds::http_filters) fn chain(
         crate::xds::http_filters::first_by_name(chained.routes.iter().flat_map(|route| processors(route)), |one| {
             &one.name
         });
-    // Routes whose processor can't be described are closed.
+    // Routes whose processor config can't be built are closed.
     Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
 }
 
@@ -39,12 +39,12 @@ pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute,
     }
 }
 
-/// What of the processors can't be described to Envoy.
+/// Checks that the filter config of each of the route's processors can be built.
 pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     processors(source).iter().try_for_each(|one| filter(one).map(drop))
 }
 
-/// The servers that process.
+/// The servers of the route's external processors.
 pub(in crate::xds) fn services(source: &HttpRoute) -> impl Iterator<Item = ExternalService<'_>> {
     processors(source).iter().map(service)
 }
@@ -129,7 +129,7 @@ const fn sent(wanted: bool) -> HeaderSendMode {
     if wanted { HeaderSendMode::Send } else { HeaderSendMode::Skip }
 }
 
-/// How a body is sent, and whether trailers are: Envoy demands them where a body goes both ways at once.
+/// The send modes of the body and the trailers. Envoy requires trailers to be sent in full-duplex mode.
 const fn body(source: Option<ExtProcBodyProcessingMode>) -> (BodySendMode, HeaderSendMode) {
     match source {
         None => (BodySendMode::None, HeaderSendMode::Skip),

@@ -34,7 +34,7 @@ pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute,
     }
 }
 
-/// A script without a source.
+/// Checks that every script has source code.
 pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     if scripts(source).iter().any(|one| one.code.as_ref().is_none_or(String::is_empty)) {
         return Err(Invalid::new("envoyExtensions.luas", "a script has no source"));
@@ -51,7 +51,7 @@ fn filter_name(source: &Lua) -> String {
 }
 
 fn filter(source: &Lua) -> HttpFilter {
-    // What a script can read differs from route to route.
+    // `filter_context` is set per route.
     let Lua { name: _, code, filter_context: _ } = source;
     let config = Filter {
         default_source_code: Some(DataSource {

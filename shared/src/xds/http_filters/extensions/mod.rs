@@ -1,4 +1,4 @@
-//! Filters that run the code of others.
+//! Filters that run user-supplied code.
 
 pub(in crate::xds) mod dynamic_module;
 pub(in crate::xds) mod ext_proc;

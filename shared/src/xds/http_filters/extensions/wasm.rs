@@ -16,7 +16,7 @@ use crate::xds::message::pb::route::Route;
 use crate::xds::message::values::{duration, json_text, uint32};
 use crate::xds::problem::Invalid;
 
-/// The cluster of the part of the control plane that serves modules.
+/// The cluster of the control plane's Wasm module server.
 pub(in crate::xds) const CLUSTER: &str = "wasm_cluster";
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 const FETCH_RETRIES: u32 = 10;
@@ -40,7 +40,7 @@ pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute,
     }
 }
 
-/// A module without code.
+/// Checks that every module has a code source.
 pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     modules(source).iter().try_for_each(|one| filter(one, true).map(drop))
 }
@@ -54,8 +54,8 @@ fn filter_name(source: &Wasm) -> String {
     format!("envoy.filters.http.wasm/{}", source.name)
 }
 
-/// The filter. Envoy 1.39 goes on with the machine of an id when the code that it fetches for it is another one, so that each code
-/// `has_own_machine`, by an id of its own.
+/// Builds the filter. Envoy 1.39 keeps using the VM of a `vm_id` even when the fetched code changes, so
+/// `has_own_machine` adds the code's hash to the ID.
 fn filter(source: &Wasm, has_own_machine: bool) -> Result<HttpFilter, Invalid> {
     let Wasm { name, root_id, wasm_name, config, fail_open, http_wasm_code, host_keys } = source;
     let code = http_wasm_code
@@ -63,7 +63,7 @@ fn filter(source: &Wasm, has_own_machine: bool) -> Result<HttpFilter, Invalid> {
         .ok_or_else(|| Invalid::new("envoyExtensions.wasms", "it says nowhere to get the code"))?;
     let environment = EnvironmentVariables { host_env_keys: host_keys.clone(), ..EnvironmentVariables::default() };
     let machine = VmConfig {
-        // Filters don't share machines.
+        // Filters don't share VMs.
         vm_id: if has_own_machine { format!("{name}~{}", code.sha256) } else { name.clone() },
         runtime: "envoy.wasm.runtime.v8".to_owned(),
         code: Some(fetched(code)),

@@ -1,5 +1,5 @@
-//! Limits that a rate limit service counts for all proxies. Each listener is a domain of its own there, and so is each
-//! policy whose rules all its routes share; a domain has a filter, so that a request asks once for each it concerns.
+//! Global rate limits, counted by the rate limit service. Each listener has its own domain, and so does each policy
+//! with shared rules. Each domain has a filter, so a request makes one call per domain that applies to it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,7 +41,7 @@ pub(in crate::xds::http_filters) fn chain(
 }
 
 pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
-    // What Envoy answers itself isn't limited.
+    // Direct responses and redirects aren't rate limited.
     let (Some(limit), Some(route::Action::Route(_))) = (limit(source), &route.action) else { return };
     let own = listener.core.name.as_str();
     let mut by_domain: BTreeMap<String, Vec<RateLimit>> = BTreeMap::new();
@@ -56,28 +56,29 @@ pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute,
     }
 }
 
-/// What the service counts for the route.
+/// The route's global rate limit.
 pub(in crate::xds) fn limit(source: &HttpRoute) -> Option<&GlobalRateLimit> {
     source.traffic.as_ref()?.rate_limit.as_ref()?.global.as_ref()
 }
 
-/// A key that requests are counted under, and its value; none where each value is counted on its own.
+/// A descriptor entry: key and value. The value is `None` if each distinct value is counted separately.
 pub(in crate::xds) type Name = (String, Option<String>);
 
-/// One rule as proxies ask about it, and as the service knows it: both are made from this.
+/// One rule, from which both the proxy's actions and the rate limit service's descriptors are built.
 pub(in crate::xds) struct Counted<'r> {
     /// The rule.
     pub(in crate::xds) rule: &'r RateLimitRule,
     /// The domain it is counted in.
     pub(in crate::xds) domain: String,
-    /// What of the domain it is for: a route, or the rule itself where routes share it.
+    /// The first descriptor entry: the route's name, or the rule's name if the rule is shared.
     owner: &'r str,
-    /// Each of these sets of conditions is enough. All have the same names, and there is at least one.
+    /// Alternative sets of conditions; any one may match. All have the same descriptor entries, and there is at least
+    /// one.
     alternatives: Vec<Vec<Condition>>,
 }
 
 impl Counted<'_> {
-    /// What its requests are counted under, one below the other.
+    /// The rule's descriptor entries, outermost first.
     pub(in crate::xds) fn names(&self) -> Vec<Name> {
         let owner = (self.owner.to_owned(), Some(self.owner.to_owned()));
         let conditions = self.alternatives.first().into_iter().flatten();
@@ -108,14 +109,14 @@ pub(in crate::xds) fn counted<'r>(limit: &'r GlobalRateLimit, listener: &str, ro
             single: format!("rule-{place}-remote-address"),
         };
         let first = counted(&common);
-        // Rules about the same addresses and nothing else would be counted as one.
+        // Rules that match only on the same addresses would share a counter, so later ones get their own keys.
         let is_taken = all.iter().any(|there| there.domain == first.domain && there.names() == first.names());
         all.push(if is_taken { counted(&own) } else { first });
     }
     all
 }
 
-/// What every request meets.
+/// A condition that matches every request.
 fn all_of(place: usize) -> Condition {
     let key = format!("rule-{place}-match--1");
     Condition { value: Some(key.clone()), action: generic(&key), key }
@@ -133,7 +134,7 @@ fn domain(rule: &RateLimitRule, listener: &str) -> String {
     rule.name.rsplit_once("/rule/").map_or_else(|| rule.name.replacen('/', "-", 1), |(policy, _)| policy.to_owned())
 }
 
-/// Rules are numbered within their domain, apart from those of the other kind.
+/// A rule's index within its domain. Shared and unshared rules are numbered separately.
 fn place_in_domain(rules: &[RateLimitRule], index: usize) -> usize {
     let shared = rules.get(index).is_some_and(is_shared);
     rules.iter().take(index).filter(|rule| is_shared(rule) == shared).count()
@@ -173,7 +174,7 @@ fn filter(domain: &str, source: &HcmSource<'_>, listener: &HttpListener) -> Http
     super::super::filter(&filter_name(domain, &listener.core.name), &config)
 }
 
-/// What of one rule Envoy asks the service, and what it tells it when the response has gone.
+/// Envoy's rate limit actions for one rule: for the request, and for the response cost when the stream is done.
 fn rate_limits(counted: &Counted<'_>) -> Vec<RateLimit> {
     let Counted { rule, domain: _, owner, alternatives } = counted;
     let mut limits = Vec::new();
@@ -206,7 +207,7 @@ fn cost(source: &RateLimitCost) -> HitsAddend {
     }
 }
 
-/// Where a request's metadata holds `requests_per_unit` and `unit`, they win over the rule.
+/// If the request's metadata has `requests_per_unit` and `unit`, they override the rule's limit.
 fn limit_in_metadata(source: &RateLimitValueMetadata) -> Override {
     let RateLimitValueMetadata { namespace, key } = source;
     let segment = metadata_key::PathSegment { segment: Some(metadata_key::path_segment::Segment::Key(key.clone())) };

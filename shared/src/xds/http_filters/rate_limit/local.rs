@@ -1,4 +1,4 @@
-//! Limits that each proxy counts for itself. The filter of the chain is empty; routes bring their limits.
+//! Local rate limits, counted by each proxy. The listener's filter has no limits; they are configured per route.
 
 use super::{AddressKeys, Condition, alternatives, header_option};
 use crate::api::backend_traffic_policy::rate_limit::XRateLimitHeadersOption;
@@ -20,7 +20,7 @@ use crate::xds::problem::Invalid;
 
 const NAME: &str = "envoy.filters.http.local_ratelimit";
 const STAT_PREFIX: &str = "http_local_rate_limiter";
-/// How many values are counted on their own at once, of all rules that do so.
+/// How many distinct values are tracked at once, across all rules that count them separately.
 const DISTINCT_VALUES: u32 = 10_000;
 
 pub(in crate::xds::http_filters) fn chain(
@@ -37,13 +37,13 @@ pub(in crate::xds::http_filters) fn chain(
 }
 
 pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
-    // What Envoy answers itself isn't limited.
+    // Direct responses and redirects aren't rate limited.
     if let (Some(limit), Some(route::Action::Route(_))) = (limit(source), &route.action) {
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config(limit, listener)));
     }
 }
 
-/// A limit that Envoy would refuse together with everything beside it.
+/// Checks for a limit that would make Envoy reject the whole route configuration.
 pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     let Some(limit) = limit(source) else { return Ok(()) };
     let mut limits = std::iter::once(&limit.default).chain(limit.rules.iter().map(|rule| &rule.limit));
@@ -77,7 +77,7 @@ fn config(source: &LocalRateLimit, listener: &HttpListener) -> EnvoyLocalRateLim
                 x_ratelimit_option: header_option(rule.x_rate_limit_option),
                 ..RateLimit::default()
             });
-            // Methods of one rule are counted together, and Envoy refuses what is there twice.
+            // A rule's methods share one descriptor, and Envoy rejects duplicate descriptors.
             let descriptor = LocalRateLimitDescriptor {
                 entries,
                 token_bucket: Some(bucket(&rule.limit)),

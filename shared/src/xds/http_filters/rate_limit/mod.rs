@@ -1,4 +1,4 @@
-//! How many requests are let through. What rules count is the same whoever counts it.
+//! Rate limits: the rule conditions that local and global rate limiting share.
 
 pub(in crate::xds) mod global;
 pub(super) mod local;
@@ -20,27 +20,27 @@ use crate::xds::message::pb::route::{
 use crate::xds::message::string_match::string_matcher;
 use crate::xds::message::values::{boolean, uint32};
 
-/// Becomes the client's address in a value.
+/// The format string for the client's address in a descriptor value.
 const CLIENT_ADDRESS: &str = "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%";
 
-/// One condition of a rule: how Envoy finds out about it, and what requests that meet it are counted under.
+/// One condition of a rule: Envoy's rate limit action, and the descriptor entry it produces.
 #[derive(Clone, Debug, PartialEq)]
 struct Condition {
     key: String,
-    /// None where each value is counted on its own.
+    /// `None` if each distinct value is counted separately.
     value: Option<String>,
     action: ActionSpecifier,
 }
 
-/// What conditions on addresses are counted under.
+/// The descriptor keys for address conditions.
 #[derive(Debug)]
 struct AddressKeys {
     range: String,
     single: String,
 }
 
-/// The sets of conditions of a rule, each of which is enough: one for each of its methods, and one where it names none.
-/// All count under the same keys. `index` is the rule's place among those that are counted with it.
+/// A rule's alternative sets of conditions: one per method, or a single one if the rule has no methods. All use the
+/// same descriptor keys. `index` is the rule's index among the rules it is counted with.
 fn alternatives(rule: &RateLimitRule, index: usize, address: &AddressKeys) -> Vec<Vec<Condition>> {
     let RateLimitRule {
         header_matches,
@@ -131,7 +131,7 @@ fn of_query_parameter(key: String, source: &QueryParamMatch) -> Condition {
     Condition { value: Some(key.clone()), key, action }
 }
 
-/// The range is counted as one; where each address counts on its own, the address comes below it.
+/// One descriptor entry for the range, followed by one for the client's address if addresses are counted separately.
 fn of_address(source: &CidrMatch, keys: &AddressKeys) -> Vec<Condition> {
     let CidrMatch { cidr, mask_len, is_ipv6: _, distinct, invert } = source;
     let matcher = AddressMatcher {
@@ -168,7 +168,7 @@ fn generic(key: &str) -> ActionSpecifier {
     })
 }
 
-/// What a rule says about `x-ratelimit-*` headers, if anything.
+/// A rule's `x-ratelimit-*` header option, as Envoy's enum value.
 fn header_option(source: Option<XRateLimitHeadersOption>) -> i32 {
     match source {
         None => XRateLimitOption::Unspecified,

@@ -1,4 +1,4 @@
-//! API keys. The filter is off; each route that wants it brings its own keys.
+//! API key authentication. The filter is disabled by default; each route that uses it sets its own keys.
 
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
@@ -18,7 +18,7 @@ pub(in crate::xds::http_filters) fn chain(
     _: &HcmSource<'_>,
     chained: &ChainListener<'_>,
 ) -> Result<Vec<HttpFilter>, Invalid> {
-    // Envoy wants options here although every route overrides them: the first route's do.
+    // Envoy requires options here although every route overrides them, so use the first route's.
     let first = chained.routes.iter().find_map(|route| keys(route)).map(options);
     Ok(first
         .map(|config| HttpFilter { disabled: true, ..crate::xds::http_filters::filter(NAME, &config) })

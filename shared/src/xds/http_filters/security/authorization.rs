@@ -1,4 +1,4 @@
-//! Who may do what. The filter itself refuses nobody; each route brings its rules, and so does each TCP route.
+//! Authorization (RBAC). The listener's filter denies nothing by itself; rules are configured per HTTP or TCP route.
 
 use crate::api::gateway_api::http_route::PathMatchType;
 use crate::api::security_policy::authorization::{
@@ -53,7 +53,7 @@ pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute,
     }
 }
 
-/// What of the route's rules can't be held.
+/// Checks that the route's rules can be enforced.
 pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, listener: &HttpListener) -> Result<(), Invalid> {
     let Some(rules) = rules(source) else { return Ok(()) };
     if rules.uses_client_ip_geo_locations() && !geo_ip::is_known(listener) {
@@ -87,8 +87,8 @@ fn rules_of_requests(source: &Authorization, strict: bool) -> Result<Matcher, In
     })
 }
 
-/// The rules of a TCP route, where nothing but the client's address is known: what else a rule asks for lets nobody in, and
-/// keeps nobody from being refused.
+/// The rules of a TCP route, where only the client's address is known. Allow rules with other conditions are dropped;
+/// deny rules ignore their other conditions.
 pub(in crate::xds) fn rules_of_connections(source: &Authorization) -> Result<Matcher, Invalid> {
     let asks_more = |AuthorizationRule { name: _, action: _, operation, principal, cel }: &AuthorizationRule| {
         let Principal { client_cidrs: _, jwt, headers, client_ip_geo_locations } = principal;
@@ -102,7 +102,7 @@ pub(in crate::xds) fn rules_of_connections(source: &Authorization) -> Result<Mat
     })
 }
 
-/// The first rule that holds decides. One that asks for nothing holds always, and with it ends the list.
+/// The first matching rule wins. A rule without conditions always matches, and ends the list.
 fn first_match(
     source: &Authorization,
     holds: impl Fn(&AuthorizationRule) -> Result<Option<Predicate>, Invalid>,
@@ -135,7 +135,7 @@ fn action(name: &str, source: AuthorizationAction) -> matcher::OnMatch {
     }
 }
 
-/// The path as Envoy has it in a header, where a query may follow.
+/// Matches the `:path` header, which may include a query string.
 fn path_is(source: &PathMatch, strict: bool) -> Result<Predicate, Invalid> {
     let PathMatch { r#type, value, invert } = source;
     let regex = |regex: String| {
@@ -164,7 +164,7 @@ fn path_is(source: &PathMatch, strict: bool) -> Result<Predicate, Invalid> {
     })
 }
 
-/// Whether the client's address is in one of the ranges; nothing where there are none.
+/// Matches a client address in one of the ranges; `None` if there are no ranges.
 fn address_in(ranges: &[CidrMatch]) -> Result<Option<Predicate>, Invalid> {
     if ranges.is_empty() {
         return Ok(None);
@@ -188,7 +188,7 @@ fn expression_holds(expression: &str) -> Result<Predicate, Invalid> {
     Ok(single("cel", pack(&HttpAttributesCelMatchInput {}), matcher))
 }
 
-/// All of its scopes, which stand under one of two names, and one value of each of its claims.
+/// Predicates for a JWT: all scopes (in the `scope` or `scp` claim), and one of the values of each claim.
 fn token_has(source: &JwtPrincipal) -> Vec<Predicate> {
     let JwtPrincipal { provider, claims, scopes } = source;
     let scopes = scopes.iter().filter_map(|scope| {
@@ -203,7 +203,7 @@ fn token_has(source: &JwtPrincipal) -> Vec<Predicate> {
     scopes.chain(claims).collect()
 }
 
-/// What the JWT filter found at this path of names.
+/// Matches the value at `path` in the JWT filter's dynamic metadata.
 fn claim(name: &str, path: &[&str], value: ValueMatcher) -> Predicate {
     let segment = |key: &&str| PathSegment { segment: Some(Segment::Key((*key).to_owned())) };
     let input = DynamicMetadataInput { filter: jwt::NAME.to_owned(), path: path.iter().map(segment).collect() };

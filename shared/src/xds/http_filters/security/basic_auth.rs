@@ -1,4 +1,4 @@
-//! Passwords: one filter for each list of users, off until a route that is protected by it turns it on.
+//! Basic authentication: one filter for each list of users, disabled until a route enables it.
 
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;

@@ -35,7 +35,7 @@ pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute,
     }
 }
 
-/// From the route itself before its security policy.
+/// The route's own CORS settings, or else those of its security policy.
 fn rules(source: &HttpRoute) -> Option<&Cors> {
     source.cors.as_deref().or_else(|| source.security.as_ref()?.cors.as_deref())
 }
@@ -54,7 +54,7 @@ fn policy(source: &Cors) -> CorsPolicy {
     }
 }
 
-/// Envoy takes a star for everything only when it stands alone.
+/// Joins the values. Envoy treats `*` as a wildcard only if it is the whole value.
 fn joined(values: &[String]) -> String {
     if values.iter().any(|value| value == "*") { "*".to_owned() } else { values.join(", ") }
 }

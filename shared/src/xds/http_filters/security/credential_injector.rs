@@ -1,4 +1,5 @@
-//! A credential added to requests: on a route, by a filter that only it enables; on a backend, by its cluster's filter.
+//! Credential injection: for a route, by a filter that only that route enables; for a backend, by an upstream filter on
+//! its cluster.
 
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::credential_injection::CredentialInjection;

@@ -1,4 +1,4 @@
-//! Protection against forged cross-site requests. The filter itself enforces nothing; each route brings its own rules.
+//! CSRF protection. The listener's filter enforces nothing by itself; rules are configured per route.
 
 use crate::api::gateway_api::fraction::Fraction;
 use crate::ir::listener::http::HttpListener;
@@ -36,8 +36,8 @@ fn rules(source: &HttpRoute) -> Option<&Csrf> {
     source.security.as_ref()?.csrf.as_deref()
 }
 
-/// Envoy asks whether to enforce first, and only then whether to count what it let pass: so the share that is enforced is
-/// what the counted one leaves, and all the rest is counted.
+/// Envoy first decides whether to enforce, and only shadows requests that aren't enforced. So the enforced fraction is
+/// the complement of the shadow fraction, and all remaining requests are shadowed.
 fn policy(source: &Csrf) -> CsrfPolicy {
     let Csrf { shadow_fraction, additional_origins } = source;
     CsrfPolicy {

@@ -1,4 +1,4 @@
-//! Services that decide about each request: one filter for each, off until a route that asks it turns it on.
+//! External authorization: one filter for each service, disabled until a route enables it.
 
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
@@ -28,7 +28,7 @@ pub(in crate::xds::http_filters) fn chain(
         crate::xds::http_filters::first_by_name(chained.routes.iter().filter_map(|route| decider(route)), |auth| {
             &auth.name
         });
-    // Routes whose service can't be described are closed.
+    // Routes whose filter config can't be built are closed.
     Ok(services.into_iter().filter_map(|auth| filter(auth).ok()).collect())
 }
 
@@ -46,12 +46,12 @@ pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute,
     }
 }
 
-/// What the route's service can't be asked for.
+/// Checks that the route's external authorization config can be built.
 pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     decider(source).map_or(Ok(()), |auth| filter(auth).map(drop))
 }
 
-/// The service that is asked.
+/// The authorization service.
 pub(in crate::xds) fn service(source: &ExtAuth) -> Option<ExternalService<'_>> {
     let http = source.http.as_ref().map(|http| &http.destination);
     let destination = http.or_else(|| source.grpc.as_ref().map(|grpc| &grpc.destination))?;
@@ -137,14 +137,14 @@ fn filter(source: &ExtAuth) -> Result<HttpFilter, Invalid> {
     Ok(HttpFilter { disabled: true, ..crate::xds::http_filters::filter(&filter_name(source), &config) })
 }
 
-/// Envoy sends requests to the cluster; of this it takes the host alone.
+/// The service's URI. Envoy sends requests to the cluster, and only takes the host from the URI.
 fn uri(source: &HttpExtAuthService) -> String {
     let HttpExtAuthService { destination: _, authority, path, path_override, headers_to_backend: _ } = source;
     let path = if path_override.is_empty() { path } else { path_override };
     format!("http://{authority}{}", absolute(path))
 }
 
-/// A path with the `/` that Envoy wants at its beginning; none stays none.
+/// Adds the leading `/` that Envoy requires. An empty path stays empty.
 fn absolute(path: &str) -> String {
     let slash = if path.is_empty() || path.starts_with('/') { "" } else { "/" };
     format!("{slash}{path}")

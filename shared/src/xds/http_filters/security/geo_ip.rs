@@ -1,4 +1,5 @@
-//! Where clients are. The filter writes it into headers that the rules of routes compare, and that no backend sees.
+//! Client geolocation. The filter writes it into internal headers, which authorization rules match on and backends
+//! never see.
 
 use crate::api::client_traffic_policy::requests::ClientIpDetectionSettings;
 use crate::api::security_policy::authorization::{ClientIpGeoLocation, GeoIpAnonymousMatch};
@@ -18,7 +19,7 @@ use crate::xds::message::predicate::{all, header_is};
 use crate::xds::message::values::extension;
 use crate::xds::problem::Invalid;
 
-/// A property of a place: its header, and what a rule asks of it with whether case matters.
+/// A geolocation property: its header, and the value a rule requires along with whether to ignore case.
 struct Property {
     header: &'static str,
     asked: fn(&ClientIpGeoLocation) -> Option<(String, bool)>,
@@ -115,7 +116,7 @@ pub(in crate::xds::http_filters) fn chain(
     };
     let mut config =
         Geoip { provider: Some(extension("envoy.geoip_providers.maxmind", &provider)), ..Geoip::default() };
-    // Without either, the address of the connection counts.
+    // Without either, the connection's address is used.
     if let Some(ClientIpDetectionSettings { x_forwarded_for, custom_header, direct_source_ip: _ }) =
         &chained.listener.client_ip_detection
     {
@@ -129,12 +130,12 @@ pub(in crate::xds::http_filters) fn chain(
     Ok(vec![crate::xds::http_filters::filter("envoy.filters.http.geoip", &config)])
 }
 
-/// Whether the listener can tell where clients are.
+/// Whether the listener has a GeoIP database.
 pub(in crate::xds::http_filters) fn is_known(listener: &HttpListener) -> bool {
     databases(listener).is_some()
 }
 
-/// The headers that say where clients are, if any of these routes asks.
+/// The geolocation headers that these routes' rules match on.
 pub(in crate::xds) fn headers<'a>(routes: impl Iterator<Item = &'a HttpRoute> + Clone) -> Vec<&'static str> {
     let mut rules = routes.clone().filter_map(|route| route.security.as_ref()?.authorization.as_deref());
     if !rules.any(Authorization::uses_client_ip_geo_locations) {
@@ -143,7 +144,7 @@ pub(in crate::xds) fn headers<'a>(routes: impl Iterator<Item = &'a HttpRoute> + 
     asked_by(routes).map(|property| property.header).collect()
 }
 
-/// Whether a client is at this place; nothing where nothing is asked of it.
+/// Matches clients at this location; `None` if the location has no conditions.
 pub(in crate::xds::http_filters) fn predicate(place: &ClientIpGeoLocation) -> Option<Predicate> {
     let of = |property: &Property| {
         (property.asked)(place).map(|(value, ignore_case)| header_is(property.header, &value, ignore_case))

@@ -1,4 +1,5 @@
-//! JSON Web Tokens: one filter knows the issuers of all routes and what tokens they may ask for; a route names what it asks.
+//! JWT authentication: one filter holds the providers and requirements of all routes, and each route refers to its
+//! requirement by name.
 
 use crate::api::security_policy::jwt::{ClaimToHeader, JwtExtractor, JwtHeaderExtractor};
 use crate::ir::listener::http::HttpListener;
@@ -21,26 +22,26 @@ use crate::xds::message::values::duration;
 use crate::xds::problem::Invalid;
 
 pub(in crate::xds::http_filters) const NAME: &str = "envoy.filters.http.jwt_authn";
-/// Names are made of those that people write, of which there may be many.
+/// The length limit of generated names, which join any number of user-supplied provider names.
 const LONGEST_NAME: usize = 256;
 
 pub(in crate::xds::http_filters) fn chain(
     source: &HcmSource<'_>,
     chained: &ChainListener<'_>,
 ) -> Result<Vec<HttpFilter>, Invalid> {
-    // The first listener brings the filter with what the routes of all of them need.
+    // The first listener adds the filter, with the providers of all listeners' routes.
     if !source.listeners.first().is_some_and(|first| std::ptr::eq(first, chained)) {
         return Ok(Vec::new());
     }
     let mut config = JwtAuthentication::default();
     let mut last = None;
     for tokens in source.listeners.iter().flat_map(|chained| &chained.routes).filter_map(|route| tokens(route)) {
-        // Routes under one policy stand together and share what it says.
+        // Routes under one policy are adjacent and share its settings.
         if last.is_some_and(|last| std::ptr::eq(last, tokens)) {
             continue;
         }
         last = Some(tokens);
-        // Routes whose issuers can't be described are closed.
+        // Routes whose provider config can't be built are closed.
         let Ok(Requirement { name, providers, requirement }) = requirement(tokens) else { continue };
         config.providers.extend(providers);
         config.requirement_map.insert(name, requirement);
@@ -55,12 +56,12 @@ pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute,
     }
 }
 
-/// What of the route's issuers can't be described.
+/// Checks that the config of the route's providers can be built.
 pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     tokens(source).map_or(Ok(()), |tokens| requirement(tokens).map(drop))
 }
 
-/// The servers that have the issuers' keys.
+/// The providers' remote JWKS servers.
 pub(in crate::xds) fn services(source: &Jwt) -> impl Iterator<Item = ExternalService<'_>> {
     source.providers.iter().filter_map(|provider| provider.remote_jwks.as_ref()).map(key_server)
 }
@@ -73,7 +74,7 @@ fn key_server(source: &RemoteJwks) -> ExternalService<'_> {
     ExternalService { destination: source.destination.as_deref(), url: &source.uri, traffic: source.traffic.as_deref() }
 }
 
-/// What a route asks for, with the issuers it speaks of.
+/// A route's JWT requirement, with the providers it refers to.
 struct Requirement {
     name: String,
     providers: Vec<(String, EnvoyProvider)>,
@@ -92,7 +93,7 @@ fn requirement(source: &Jwt) -> Result<Requirement, Invalid> {
         .collect::<Result<_, _>>()?;
     let mut any: Vec<RequiresType> =
         providers.iter().map(|(name, _)| RequiresType::ProviderName(name.clone())).collect();
-    // Who accepts broken tokens accepts missing ones too.
+    // Allowing invalid tokens implies allowing missing ones.
     if *allow_missing_or_failed {
         any.push(RequiresType::AllowMissingOrFailed(Empty {}));
         names.push("missing-or-failed");
@@ -113,7 +114,7 @@ fn requirement(source: &Jwt) -> Result<Requirement, Invalid> {
     Ok(Requirement { name: name_with_hash(&names.join("-or-"), &encode(&requirement)), providers, requirement })
 }
 
-/// What is equal shares a name, and nothing else does.
+/// Appends a hash of `content`, so that only equal configs share a name.
 fn name_with_hash(readable: &str, content: &[u8]) -> String {
     let hash = hash(content, 8);
     let longest = LONGEST_NAME.saturating_sub(hash.len() + 1);
@@ -121,7 +122,7 @@ fn name_with_hash(readable: &str, content: &[u8]) -> String {
     format!("{}_{hash}", readable.get(..end).unwrap_or_default())
 }
 
-/// The provider in the order in which Envoy Gateway hashes it: where there is one of several fields, that comes last.
+/// Encodes the provider in the field order that Envoy Gateway hashes: `oneof` fields come last.
 fn hashed(provider: &EnvoyProvider) -> Vec<u8> {
     let mut rest = provider.clone();
     let keys = rest.jwks_source_specifier.take();
@@ -167,7 +168,7 @@ fn provider(source: &JwtProvider) -> Result<EnvoyProvider, Invalid> {
     Ok(EnvoyProvider {
         issuer: issuer.clone(),
         audiences: audiences.clone(),
-        // Authorization finds the claims under the issuer's name, and scopes as lists.
+        // Authorization reads the claims from metadata under the provider's name, with scopes as lists.
         payload_in_metadata: name.clone(),
         normalize_payload_in_metadata: Some(jwt_provider::NormalizePayload {
             space_delimited_claims: vec!["scope".to_owned(), "scp".to_owned()],
@@ -200,7 +201,7 @@ fn remote_keys(source: &RemoteJwks) -> Result<EnvoyJwks, Invalid> {
     let server = key_server(source);
     Ok(EnvoyJwks {
         http_uri: Some(server.http_uri()?),
-        // Envoy refuses to keep them for no time at all.
+        // Envoy rejects a cache duration of zero.
         cache_duration: source.cache_duration.filter(|time| !time.is_zero()).map(duration),
         async_fetch: Some(JwksAsyncFetch {
             failed_refetch_duration: source.failed_refetch_duration.map(duration),

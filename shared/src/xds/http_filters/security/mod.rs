@@ -1,4 +1,4 @@
-//! Filters that decide who may pass, and with which credentials.
+//! Authentication, authorization and credential filters.
 
 pub(super) mod api_key_auth;
 pub(in crate::xds) mod authorization;

@@ -1,4 +1,4 @@
-//! Login by OpenID Connect. The filter itself asks nobody; each route brings its provider.
+//! OpenID Connect login. The listener's filter does nothing by itself; the provider is configured per route.
 
 use crate::api::security_policy::oidc::{OidcCookieConfig, OidcCookieNames, OidcDenyRedirectHeader};
 use crate::api::string_match::StringMatchType;
@@ -41,12 +41,12 @@ pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute,
     }
 }
 
-/// What of the route's provider can't be described.
+/// Checks that the route's OIDC config can be built.
 pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     login(source).map_or(Ok(()), |(oidc, security)| options(oidc, security).map(drop))
 }
 
-/// The server that gives tokens.
+/// The server of the token endpoint.
 pub(in crate::xds) fn service(source: &Oidc) -> ExternalService<'_> {
     let OidcProvider { destination, traffic, authorization_endpoint: _, token_endpoint, end_session_endpoint: _ } =
         &source.provider;
@@ -85,7 +85,8 @@ fn options(source: &Oidc, security: &SecurityFeatures) -> Result<OAuth2Config, I
         deny_redirect,
     } = source;
     let server = service(source);
-    // Envoy drops the header unless told otherwise. Where a token takes its place the client's own must not stay.
+    // Envoy drops the Authorization header by default. If a token replaces it, the client's value must not be
+    // preserved.
     let replaced = forward_id_token_header.as_ref().is_some_and(|name| name.eq_ignore_ascii_case("authorization"));
     Ok(OAuth2Config {
         stat_prefix: name.clone(),
@@ -119,7 +120,7 @@ fn options(source: &Oidc, security: &SecurityFeatures) -> Result<OAuth2Config, I
             .unwrap_or_default(),
         auth_scopes: scopes.clone(),
         resources: resources.clone(),
-        // Every provider knows this way.
+        // Every provider supports this method.
         auth_type: AuthType::BasicAuth.into(),
         use_refresh_token: Some(boolean(*refresh_token)),
         default_expires_in: default_token_ttl.map(duration),
@@ -189,7 +190,7 @@ fn header(source: &OidcDenyRedirectHeader) -> Result<HeaderMatcher, Invalid> {
     Ok(matches(name, Some(pattern)))
 }
 
-/// Requests that bring a token, where the JWT filter looks for it, need no login.
+/// Matches requests with a token in a header that the JWT filter reads. These skip the login.
 fn carries_token(source: &Jwt) -> Vec<HeaderMatcher> {
     let mut headers = Vec::new();
     for provider in &source.providers {

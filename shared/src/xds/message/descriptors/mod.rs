@@ -1,6 +1,5 @@
-//! What Envoy's messages are made of, as files of the tree: made from the `envoy-types` package by
-//! `tests/tests/envoy_descriptors`, which also holds that they are current. Envoy's definitions are under the Apache
-//! License 2.0, as this project is.
+//! Checked-in descriptors of Envoy's messages. `tests/tests/envoy_descriptors` generates them from the `envoy-types`
+//! package and checks that they are current. Envoy's definitions are under the Apache License 2.0, as this project is.
 
 use std::io::Read as _;
 
@@ -9,7 +8,7 @@ use prost_reflect::DescriptorPool;
 
 pub(super) mod map_shapes;
 
-/// What a field number means to the walk over an encoded message. Indexes point into [`map_shapes::SHAPES`].
+/// The kind of a field, for walking an encoded message. Indexes point into [`map_shapes::SHAPES`].
 #[derive(Clone, Copy, Debug)]
 pub(in crate::xds) enum Field {
     /// A message that holds a map somewhere inside.
@@ -25,9 +24,9 @@ pub(super) fn pool() -> Result<DescriptorPool, String> {
     DescriptorPool::decode(unpacked(DESCRIPTORS)?.as_slice()).map_err(|reason| reason.to_string())
 }
 
-/// What Envoy asks of their fields, as [`super::rules`] reads it.
+/// Envoy's field validation rules, in the format that [`super::rules`] parses.
 pub(super) fn rules() -> String {
-    // A test holds that it is there.
+    // A test checks that this unpacks.
     unpacked(include_bytes!("rules.txt.gz")).ok().and_then(|text| String::from_utf8(text).ok()).unwrap_or_default()
 }
 
