@@ -108,6 +108,39 @@ pub(crate) fn read_noting<T: DeserializeOwned>(value: &Value) -> (Result<T, Misf
     (result, unknown.into_inner())
 }
 
+/// The names of the fields of the struct `T`, as they are written in manifests. Empty for other types.
+pub(crate) fn field_names<T: DeserializeOwned>() -> &'static [&'static str] {
+    let mut names: &[&str] = &[];
+    drop(T::deserialize(FieldNames(&mut names)));
+    names
+}
+
+/// A deserializer that records which fields a struct asks for, and has no value for it.
+struct FieldNames<'n>(&'n mut &'static [&'static str]);
+
+impl<'de> Deserializer<'de> for FieldNames<'_> {
+    type Error = Misfit;
+
+    fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Misfit> {
+        Err(serde::de::Error::custom(""))
+    }
+
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Misfit> {
+        *self.0 = fields;
+        self.deserialize_any(visitor)
+    }
+
+    forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf option unit unit_struct
+        newtype_struct seq tuple tuple_struct map enum identifier ignored_any
+    }
+}
+
 /// The location of a value, turned into a path only when it is reported.
 #[derive(Clone, Copy)]
 enum Place<'p> {

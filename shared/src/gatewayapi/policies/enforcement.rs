@@ -5,8 +5,12 @@ use std::fmt;
 
 use serde_json::Value;
 
+use crate::api::backend_traffic_policy::BackendTrafficPolicySpec;
+use crate::api::gateway_api::backend_tls_policy::BackendTlsPolicySpec;
+use crate::api::security_policy::SecurityPolicySpec;
 use crate::api::written::{Written, WrittenId, WrittenKind};
 use crate::diagnostic::Diagnostic;
+use crate::reading::field_names;
 
 /// What a policy protects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,63 +23,21 @@ pub enum Covered {
     Backends,
 }
 
-/// The fields below `spec` that are enforced.
-const ENFORCED: &[(WrittenKind, &[&str])] = &[
-    (
-        WrittenKind::SecurityPolicy,
-        &[
-            "targetRef",
-            "targetRefs",
-            "targetSelectors",
-            "mergeType",
-            "apiKeyAuth",
-            "authorization",
-            "basicAuth",
-            "cors",
-            "csrf",
-            "extAuth",
-            "jwt",
-            "oidc",
-        ],
-    ),
-    (
-        WrittenKind::BackendTrafficPolicy,
-        &[
-            "targetRef",
-            "targetRefs",
-            "targetSelectors",
-            "mergeType",
-            "admissionControl",
-            "bandwidthLimit",
-            "circuitBreaker",
-            "compression",
-            "compressor",
-            "connection",
-            "dns",
-            "faultInjection",
-            "healthCheck",
-            "http2",
-            "httpUpgrade",
-            "loadBalancer",
-            "proxyProtocol",
-            "rateLimit",
-            "requestBuffer",
-            "responseOverride",
-            "retry",
-            "routingType",
-            "tcpKeepalive",
-            "telemetry",
-            "timeout",
-            "useClientProtocol",
-        ],
-    ),
-    (WrittenKind::BackendTlsPolicy, &["targetRefs", "options", "validation"]),
-];
+/// The fields below `spec` that are enforced: those of the kind's type. Translation destructures these types without
+/// `..`, so none of their fields can be forgotten.
+fn enforced(kind: WrittenKind) -> Option<&'static [&'static str]> {
+    match kind {
+        WrittenKind::SecurityPolicy => Some(field_names::<SecurityPolicySpec>()),
+        WrittenKind::BackendTrafficPolicy => Some(field_names::<BackendTrafficPolicySpec>()),
+        WrittenKind::BackendTlsPolicy => Some(field_names::<BackendTlsPolicySpec>()),
+        _ => None,
+    }
+}
 
 /// The fields of a policy that this version doesn't know.
 #[must_use]
 pub fn unknown(policy: &Written) -> Vec<String> {
-    let Some((_, known)) = ENFORCED.iter().find(|(kind, _)| *kind == policy.id.kind) else { return Vec::new() };
+    let Some(known) = enforced(policy.id.kind) else { return Vec::new() };
     let fields = policy.spec.as_object().into_iter().flatten();
     fields.filter(|(field, _)| !known.contains(&field.as_str())).map(|(field, _)| format!("spec.{field}")).collect()
 }
@@ -196,10 +158,11 @@ mod tests {
 
     #[test]
     fn every_field_of_every_policy_is_known() {
-        for (kind, known) in ENFORCED {
+        for (kind, known) in WrittenKind::ALL.iter().filter_map(|kind| Some((kind, enforced(*kind)?))) {
             // The other definition is the Gateway API's.
             let Some(schema) = crds::schema_of(kind.names().kind) else {
                 assert_eq!(*kind, WrittenKind::BackendTlsPolicy);
+                assert_eq!(known, ["targetRefs", "validation", "options"]);
                 continue;
             };
             let fields = schema["properties"]["spec"]["properties"].as_object().unwrap();

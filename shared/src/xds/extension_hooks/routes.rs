@@ -18,14 +18,9 @@ use crate::xds::message::encode::{encode, fields, put_field};
 use crate::xds::message::pb::route::{Route, VirtualHost};
 use crate::xds::route::closed;
 use crate::xds::route::misdirected::sends_away;
+use crate::xds::table::route_configuration::{EncodedHost, route_name};
 use crate::xds::table::virtual_hosts::{ROUTES, VIRTUAL_HOSTS};
 use crate::xds::table::{Resource, ResourceType, Table};
-
-/// The field number of `Route.name`.
-const ROUTE_NAME: u32 = 14;
-/// The field numbers of `VirtualHost.name` and `VirtualHost.domains`.
-const HOST_NAME: u32 = 1;
-const DOMAINS: u32 = 2;
 
 /// The routes with extension resources or policies, by name.
 type Concerned<'i> = FxHashMap<&'i str, &'i Arc<HttpRoute>>;
@@ -57,17 +52,11 @@ fn with_field(message: &Bytes, number: u32, mut change: impl FnMut(Bytes) -> Byt
     made
 }
 
-/// The string values of the field `number` of a message.
-fn texts(message: &Bytes, number: u32) -> impl Iterator<Item = String> {
-    let found = fields(message).filter(move |field| field.number == number).filter_map(|field| field.content);
-    found.map(|content| String::from_utf8_lossy(&message.slice(content)).into_owned())
-}
-
 fn of_host(concerned: &Concerned<'_>, lost: &Lost, asking: &mut Asking<'_>, host: Bytes) -> Bytes {
-    let domains: Vec<String> = texts(&host, DOMAINS).collect();
+    let domains: Vec<String> = EncodedHost(&host).domains().map(str::to_owned).collect();
     let mut is_open = false;
     let made = with_field(&host, ROUTES, |route| {
-        let name = texts(&route, ROUTE_NAME).next().unwrap_or_default();
+        let name = route_name(&route).to_owned();
         let Some(source) = concerned.get(name.as_str()) else { return route };
         match of_route(source, &domains, lost, asking, route.clone()) {
             Ok(route) => route,
@@ -87,7 +76,7 @@ fn of_host(concerned: &Concerned<'_>, lost: &Lost, asking: &mut Asking<'_>, host
     if is_open || asking.wanting(Hook::VirtualHost).next().is_none() || is_ours() {
         return made;
     }
-    let name = texts(&made, HOST_NAME).next().unwrap_or_default();
+    let name = EncodedHost(&made).name();
     let piece = Piece { hook: Hook::VirtualHost, about: &format!("virtual host {name}") };
     let changed = asking.put(piece, made.clone(), |_, virtual_host| {
         let context = Some(api::PostVirtualHostExtensionContext {});

@@ -1,12 +1,12 @@
 //! Admission control: rejects requests while upstreams are failing.
 
 use crate::ir::traffic::admission_control::{AdmissionControl, AdmissionControlSuccessCriteria};
-use crate::xds::message::encode::pack;
+use crate::xds::http_filters::kind::{self};
 use crate::xds::message::pb::core::{RuntimeDouble, RuntimeFeatureFlag, RuntimePercent, RuntimeUInt32};
 use crate::xds::message::pb::extensions::filters::http::admission_control::v3::{
     AdmissionControl as EnvoyAdmissionControl, admission_control,
 };
-use crate::xds::message::pb::hcm::{HttpFilter, http_filter};
+use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::types::Int32Range;
 use crate::xds::message::values::{boolean, duration, percent};
 
@@ -56,11 +56,7 @@ pub(in crate::xds) fn upstream_filter(source: &AdmissionControl) -> HttpFilter {
             success_criteria.as_ref(),
         ))),
     };
-    HttpFilter {
-        name: "envoy.filters.http.admission_control".to_owned(),
-        config_type: Some(http_filter::ConfigType::TypedConfig(pack(&config))),
-        ..HttpFilter::default()
-    }
+    kind::filter("envoy.filters.http.admission_control", &config)
 }
 
 fn criteria(source: Option<&AdmissionControlSuccessCriteria>) -> admission_control::SuccessCriteria {

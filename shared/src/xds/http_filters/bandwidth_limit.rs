@@ -1,9 +1,8 @@
 //! Bandwidth limits. A filter supports only one limit, so each direction has its own filter.
 
-use super::super::problem::Invalid;
-use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::traffic::bandwidth_limit::{BandwidthLimit, BandwidthLimitConfig};
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::extensions::filters::http::bandwidth_limit::v3::{
@@ -12,12 +11,15 @@ use crate::xds::message::pb::extensions::filters::http::bandwidth_limit::v3::{
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::route::Route;
 use crate::xds::message::pb::wkt;
+use crate::xds::problem::Invalid;
 
 const STAT_PREFIX: &str = "http_bandwidth_limiter";
 const REQUEST: &str = "envoy.filters.http.bandwidth_limit/request";
 const RESPONSE: &str = "envoy.filters.http.bandwidth_limit/response";
 
-pub(super) fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+pub(super) const KIND: Kind = Kind { route, ..Kind::new("envoy.filters.http.bandwidth_limit", chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let off = EnvoyBandwidthLimit {
         stat_prefix: STAT_PREFIX.to_owned(),
         enable_mode: EnableMode::Disabled.into(),
@@ -27,10 +29,10 @@ pub(super) fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Ve
     let requests = limits().any(|limit| limit.request.is_some()).then_some(REQUEST);
     let responses = limits().any(|limit| limit.response.is_some()).then_some(RESPONSE);
     let filters = requests.into_iter().chain(responses);
-    Ok(filters.map(|name| HttpFilter { disabled: true, ..super::filter(name, &off) }).collect())
+    Ok(filters.map(|name| kind::disabled(name, &off)).collect())
 }
 
-pub(super) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     let Some(BandwidthLimit { request, response }) = limit(source) else { return };
     for (name, mode, limit) in [(REQUEST, EnableMode::Request, request), (RESPONSE, EnableMode::Response, response)] {
         if let Some(limit) = limit {

@@ -1,10 +1,9 @@
 //! Compressed responses: one filter for each algorithm, off until a route turns it on.
 
-use super::super::problem::Invalid;
 use crate::api::backend_traffic_policy::compression::CompressorType;
-use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::traffic::compression::Compression;
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::extensions::compression::{
@@ -18,10 +17,13 @@ use crate::xds::message::pb::extensions::filters::http::compressor::v3::{
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::route::Route;
 use crate::xds::message::values::{extension, uint32};
+use crate::xds::problem::Invalid;
 
 const ACCEPT_ENCODING: &str = "accept-encoding";
 
-pub(super) fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+pub(super) const KIND: Kind = Kind { route, ..Kind::new("envoy.filters.http.compressor", chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let mut filters: Vec<HttpFilter> = Vec::new();
     for compression in chained.routes.iter().flat_map(|route| compressions(route)) {
         if !filters.iter().any(|known| known.name == name(compression.r#type)) {
@@ -31,7 +33,7 @@ pub(super) fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Ve
     Ok(filters)
 }
 
-pub(super) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     let compressions = compressions(source);
     let config = CompressorPerRoute {
         r#override: Some(Override::Overrides(CompressorOverrides {
@@ -76,5 +78,5 @@ fn filter(source: &Compression) -> HttpFilter {
         }),
         ..Compressor::default()
     };
-    HttpFilter { disabled: true, ..super::filter(&name(*r#type), &config) }
+    kind::disabled(&name(*r#type), &config)
 }

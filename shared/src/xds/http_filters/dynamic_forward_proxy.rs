@@ -2,10 +2,9 @@
 
 use std::sync::LazyLock;
 
-use super::super::problem::Invalid;
-use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::route::url_rewrite::HttpHostModifier;
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::cncf::core::v3::TypedExtensionConfig;
@@ -13,11 +12,12 @@ use crate::xds::message::pb::cncf::r#type::matcher::v3::{
     Matcher, RegexMatcher, StringMatcher, matcher, matcher::matcher_list, regex_matcher, string_matcher,
 };
 use crate::xds::message::pb::extensions::filters::http::rbac::v3::{Rbac, RbacPerRoute};
-use crate::xds::message::pb::hcm::{HttpFilter, http_filter};
+use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::matcher::HttpRequestHeaderMatchInput;
 use crate::xds::message::pb::rbac::{Action, rbac};
 use crate::xds::message::pb::route::Route;
 use crate::xds::message::pb::wkt::Any;
+use crate::xds::problem::Invalid;
 
 const NAME: &str = "envoy.filters.http.rbac.dfp_loopback_deny";
 
@@ -34,21 +34,16 @@ const LOOPBACK: [&str; 7] = [
 
 static FOR_AUTHORITY: LazyLock<Any> = LazyLock::new(|| pack(&deny_loopback(":authority")));
 
+pub(super) const KIND: Kind = Kind { route, ..Kind::new(NAME, chain) };
+
 /// The RBAC filter has no rules of its own, so only per-route rules deny requests.
-pub(super) fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
-    let wanted = chained.routes.iter().any(|route| is_dynamic(route));
-    Ok(wanted
-        .then(|| HttpFilter {
-            name: NAME.to_owned(),
-            config_type: Some(http_filter::ConfigType::TypedConfig(pack(&Rbac::default()))),
-            ..HttpFilter::default()
-        })
-        .into_iter()
-        .collect())
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+    let wanted = chained.routes.iter().any(|route| route.is_dynamic_resolver());
+    Ok(wanted.then(|| kind::filter(NAME, &Rbac::default())).into_iter().collect())
 }
 
-pub(super) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    if !is_dynamic(source) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+    if !source.is_dynamic_resolver() {
         return;
     }
     let host = source.url_rewrite.as_ref().and_then(|rewrite| rewrite.host.as_ref());
@@ -59,10 +54,6 @@ pub(super) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
         _ => FOR_AUTHORITY.clone(),
     };
     route.typed_per_filter_config.insert(NAME.to_owned(), config);
-}
-
-fn is_dynamic(route: &HttpRoute) -> bool {
-    route.destination.as_ref().is_some_and(|destination| destination.is_dynamic_resolver())
 }
 
 fn deny_loopback(header: &str) -> RbacPerRoute {

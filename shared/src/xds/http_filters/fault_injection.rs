@@ -1,9 +1,8 @@
 //! Fault injection. The listener's filter does nothing by itself; delays and aborts are configured per route.
 
-use super::super::problem::Invalid;
-use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::traffic::fault_injection::{FaultInjection, FaultInjectionAbort, FaultInjectionDelay};
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::extensions::filters::common::fault::v3::{FaultDelay, fault_delay::FaultDelaySecifier};
@@ -11,15 +10,18 @@ use crate::xds::message::pb::extensions::filters::http::fault::v3::{FaultAbort, 
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::route::Route;
 use crate::xds::message::values::{duration, millionths};
+use crate::xds::problem::Invalid;
 
 const NAME: &str = "envoy.filters.http.fault";
 
-pub(super) fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+pub(super) const KIND: Kind = Kind { route, ..Kind::new(NAME, chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let wanted = chained.routes.iter().any(|route| injection(route).is_some());
-    Ok(wanted.then(|| super::filter(NAME, &HttpFault::default())).into_iter().collect())
+    Ok(wanted.then(|| kind::filter(NAME, &HttpFault::default())).into_iter().collect())
 }
 
-pub(super) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     let Some(FaultInjection { delay, abort }) = injection(source) else { return };
     if delay.is_some() || abort.is_some() {
         let config = HttpFault {

@@ -1,15 +1,17 @@
 //! A path on which the proxy itself answers health checks.
 
-use super::super::problem::Invalid;
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
-use crate::xds::message::encode::pack;
 use crate::xds::message::pb::extensions::filters::http::health_check::v3::HealthCheck;
-use crate::xds::message::pb::hcm::{HttpFilter, http_filter};
+use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::route::{HeaderMatcher, header_matcher::HeaderMatchSpecifier};
 use crate::xds::message::string_match::exact;
 use crate::xds::message::values::boolean;
+use crate::xds::problem::Invalid;
 
-pub(super) fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+pub(super) const KIND: Kind = Kind::new("envoy.filters.http.health_check", chain);
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     Ok(chained.listener.health_check.iter().map(|check| filter(&check.path)).collect())
 }
 
@@ -24,9 +26,5 @@ pub(in crate::xds) fn filter(path: &str) -> HttpFilter {
         }],
         ..HealthCheck::default()
     };
-    HttpFilter {
-        name: "envoy.filters.http.health_check".to_owned(),
-        config_type: Some(http_filter::ConfigType::TypedConfig(pack(&config))),
-        ..HttpFilter::default()
-    }
+    kind::filter(KIND.name, &config)
 }

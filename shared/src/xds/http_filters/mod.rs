@@ -1,15 +1,15 @@
 //! The HTTP filters of a connection manager and their per-route config, with the filter order in one table.
 
-use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use prost::{Message, Name};
+use prost::Name as _;
 
+use self::kind::{Kind, RouteOptions};
+use super::listener::header_mutation;
 use super::listener::source::{ChainListener, HcmSource};
-use super::message::encode::{encode, pack};
-use super::message::pb::hcm::{HttpFilter, http_filter};
-use super::message::pb::route::{FilterConfig, Route};
-use super::message::pb::wkt::Any;
+use super::message::encode::encode;
+use super::message::pb::hcm::HttpFilter;
+use super::message::pb::route::Route;
 use super::message::rules;
 use super::options::Options;
 use super::problem::Invalid;
@@ -22,133 +22,70 @@ pub(super) mod admission_control;
 mod bandwidth_limit;
 mod compression;
 mod dynamic_forward_proxy;
-pub(super) mod extensions;
 mod fault_injection;
 mod grpc;
 pub(super) mod health_check;
+pub(super) mod kind;
 pub(super) mod rate_limit;
 mod request_buffer;
 mod response_override;
 pub(super) mod router;
-pub(super) mod security;
 mod session_persistence;
 
-/// Builds the filters of one kind that a listener needs.
-type Chain = fn(&HcmSource<'_>, &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid>;
-/// Adds a route's per-route config for one kind of filter.
-type PerRoute = fn(&mut Route, &HttpRoute, &HttpListener);
-
-/// One kind of filter. Filters whose name begins with the kind's name are of that kind.
-struct Kind {
-    name: &'static str,
-    chain: Chain,
-    route: PerRoute,
+/// Filters that run user-supplied code.
+pub(super) mod extensions {
+    pub(in crate::xds) mod dynamic_module;
+    pub(in crate::xds) mod ext_proc;
+    pub(super) mod lua;
+    pub(in crate::xds) mod wasm;
 }
 
-const NONE: Chain = |_, _| Ok(Vec::new());
-const NOTHING: PerRoute = |_, _, _| {};
+/// Authentication, authorization and credential filters.
+pub(super) mod security {
+    pub(super) mod api_key_auth;
+    pub(in crate::xds) mod authorization;
+    pub(super) mod basic_auth;
+    pub(super) mod cors;
+    pub(in crate::xds) mod credential_injector;
+    pub(super) mod csrf;
+    pub(in crate::xds) mod ext_auth;
+    pub(in crate::xds) mod geo_ip;
+    pub(in crate::xds) mod jwt;
+    pub(in crate::xds) mod oidc;
+}
 
 /// Every kind in request order, which is Envoy Gateway's. In particular: response overrides come first, to see the
 /// responses of later filters; load balancers' health checks come before anything that could reject them; CORS comes
 /// before authentication, which preflight requests would fail; the router is last.
 const ORDER: &[Kind] = &[
-    Kind {
-        name: "envoy.filters.http.custom_response",
-        chain: response_override::chain,
-        route: response_override::route,
-    },
-    Kind { name: "envoy.filters.http.health_check", chain: health_check::chain, route: NOTHING },
-    Kind { name: "envoy.filters.http.fault", chain: fault_injection::chain, route: fault_injection::route },
-    Kind { name: "envoy.filters.http.cors", chain: security::cors::chain, route: security::cors::route },
-    Kind { name: "envoy.filters.http.csrf", chain: security::csrf::chain, route: security::csrf::route },
-    Kind { name: "envoy.filters.http.header_mutation", chain: header_mutation, route: NOTHING },
-    Kind { name: "envoy.filters.http.ext_authz", chain: security::ext_auth::chain, route: security::ext_auth::route },
-    Kind {
-        name: "envoy.filters.http.api_key_auth",
-        chain: security::api_key_auth::chain,
-        route: security::api_key_auth::route,
-    },
-    Kind {
-        name: "envoy.filters.http.basic_auth",
-        chain: security::basic_auth::chain,
-        route: security::basic_auth::route,
-    },
-    Kind { name: "envoy.filters.http.oauth2", chain: security::oidc::chain, route: security::oidc::route },
-    Kind { name: "envoy.filters.http.jwt_authn", chain: security::jwt::chain, route: security::jwt::route },
-    Kind {
-        name: "envoy.filters.http.stateful_session",
-        chain: session_persistence::chain,
-        route: session_persistence::route,
-    },
-    Kind { name: "envoy.filters.http.buffer", chain: request_buffer::chain, route: request_buffer::route },
-    Kind { name: "envoy.filters.http.lua", chain: extensions::lua::chain, route: extensions::lua::route },
-    Kind {
-        name: "envoy.filters.http.ext_proc",
-        chain: extensions::ext_proc::chain,
-        route: extensions::ext_proc::route,
-    },
-    Kind { name: "envoy.filters.http.wasm", chain: extensions::wasm::chain, route: extensions::wasm::route },
-    Kind {
-        name: "envoy.filters.http.dynamic_modules",
-        chain: extensions::dynamic_module::chain,
-        route: extensions::dynamic_module::route,
-    },
-    Kind { name: "envoy.filters.http.geoip", chain: security::geo_ip::chain, route: NOTHING },
-    Kind { name: "envoy.filters.http.rbac", chain: access, route: dynamic_forward_proxy::route },
-    Kind {
-        name: "envoy.filters.http.local_ratelimit",
-        chain: rate_limit::local::chain,
-        route: rate_limit::local::route,
-    },
-    Kind { name: "envoy.filters.http.ratelimit", chain: rate_limit::global::chain, route: rate_limit::global::route },
-    Kind { name: "envoy.filters.http.bandwidth_limit", chain: bandwidth_limit::chain, route: bandwidth_limit::route },
-    Kind { name: "envoy.filters.http.grpc_web", chain: grpc::web, route: NOTHING },
-    Kind { name: "envoy.filters.http.grpc_stats", chain: grpc::stats, route: NOTHING },
-    Kind {
-        name: "envoy.filters.http.credential_injector",
-        chain: security::credential_injector::chain,
-        route: security::credential_injector::route,
-    },
-    Kind { name: "envoy.filters.http.compressor", chain: compression::chain, route: compression::route },
-    Kind { name: "envoy.filters.http.dynamic_forward_proxy", chain: NONE, route: NOTHING },
-    Kind { name: "envoy.filters.http.router", chain: router::chain, route: NOTHING },
-];
-
-/// Checks that a route's config for one kind of filter can be built.
-type Fault = fn(&HttpRoute, &HttpListener) -> Result<(), Invalid>;
-
-/// The checks of filters whose per-route config can be invalid.
-const FAULTS: &[Fault] = &[
-    security::ext_auth::fault,
-    security::oidc::fault,
-    security::jwt::fault,
-    security::authorization::fault,
-    response_override::fault,
-    request_buffer::fault,
-    extensions::lua::fault,
-    extensions::ext_proc::fault,
-    extensions::wasm::fault,
-    extensions::dynamic_module::fault,
-    rate_limit::local::fault,
-];
-
-/// The RBAC filters: route authorization, and protection of the proxy's own loopback.
-fn access(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
-    let mut filters = security::authorization::chain(source, chained)?;
-    filters.extend(dynamic_forward_proxy::chain(source, chained)?);
-    Ok(filters)
-}
-
-fn header_mutation(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
-    Ok(super::listener::header_mutation::late_mutations(chained.listener.headers.as_ref())?.into_iter().collect())
-}
-
-/// Kinds of which a policy can have several. Their names end with their index in the policy.
-const NUMBERED: [&str; 4] = [
-    "envoy.filters.http.lua",
-    "envoy.filters.http.ext_proc",
-    "envoy.filters.http.wasm",
-    "envoy.filters.http.dynamic_modules",
+    response_override::KIND,
+    health_check::KIND,
+    fault_injection::KIND,
+    security::cors::KIND,
+    security::csrf::KIND,
+    header_mutation::KIND,
+    security::ext_auth::KIND,
+    security::api_key_auth::KIND,
+    security::basic_auth::KIND,
+    security::oidc::KIND,
+    security::jwt::KIND,
+    session_persistence::KIND,
+    request_buffer::KIND,
+    extensions::lua::KIND,
+    extensions::ext_proc::KIND,
+    extensions::wasm::KIND,
+    extensions::dynamic_module::KIND,
+    security::geo_ip::KIND,
+    security::authorization::KIND,
+    dynamic_forward_proxy::KIND,
+    rate_limit::local::KIND,
+    rate_limit::global::KIND,
+    bandwidth_limit::KIND,
+    grpc::WEB,
+    grpc::STATS,
+    security::credential_injector::KIND,
+    compression::KIND,
+    router::KIND,
 ];
 
 fn place(name: &str) -> Option<u32> {
@@ -167,8 +104,7 @@ pub(super) fn http_filters(source: &HcmSource<'_>) -> Result<Vec<HttpFilter>, In
                 }
             }
         }
-        let numbered = NUMBERED.contains(&kind.name);
-        of_kind.sort_by_cached_key(|filter| (numbered.then(|| place(&filter.name)), filter.name.clone()));
+        of_kind.sort_by_cached_key(|filter| (kind.numbered.then(|| place(&filter.name)), filter.name.clone()));
         filters.append(&mut of_kind);
     }
     reorder(&mut filters, source.filter_order);
@@ -177,9 +113,8 @@ pub(super) fn http_filters(source: &HcmSource<'_>) -> Result<Vec<HttpFilter>, In
 
 /// Adds a route's per-route config for every kind of filter.
 pub(super) fn configure_route(route: &mut Route, source: &HttpRoute, listener: &HttpListener, strict: bool) {
-    security::authorization::route(route, source, strict);
     for kind in ORDER {
-        (kind.route)(route, source, listener);
+        (kind.route)(route, source, RouteOptions { listener, strict });
     }
 }
 
@@ -189,18 +124,18 @@ pub(super) fn faults(source: &HttpRoute, listener: &HttpListener) -> Vec<Invalid
     if source.direct_response.as_ref().is_some_and(|response| response.status_code == Some(500)) {
         return Vec::new();
     }
-    FAULTS.iter().filter_map(|fault| fault(source, listener).err()).collect()
+    ORDER.iter().filter_map(|kind| (kind.fault)(source, listener).err()).collect()
 }
 
 /// Validates the filters that a route needs against Envoy's rules, and returns the first error.
 pub(super) fn refused_filter(source: &HttpRoute) -> Option<Invalid> {
-    static NOBODYS: LazyLock<(HttpListener, Options)> = LazyLock::new(|| {
+    static PLACEHOLDER: LazyLock<(HttpListener, Options)> = LazyLock::new(|| {
         let mut listener = HttpListener::default();
         // Some filters are named after their listener.
         "listener".clone_into(&mut listener.core.name);
         (listener, Options::default())
     });
-    let (listener, options) = &*NOBODYS;
+    let (listener, options) = &*PLACEHOLDER;
     let listeners = [ChainListener { listener, routes: vec![source] }];
     let source = HcmSource {
         listener,
@@ -216,30 +151,6 @@ pub(super) fn refused_filter(source: &HttpRoute) -> Option<Invalid> {
         let wrong = rules::fault(&HttpFilter::full_name(), &encode(filter))?;
         Some(Invalid::new("value", format!("Envoy takes no filter {} whose {wrong}", filter.name)))
     })
-}
-
-/// A filter with its options.
-fn filter<M: Message + Name>(name: &str, config: &M) -> HttpFilter {
-    HttpFilter {
-        name: name.to_owned(),
-        config_type: Some(http_filter::ConfigType::TypedConfig(pack(config))),
-        ..HttpFilter::default()
-    }
-}
-
-/// Enables the named filter for a route, without overriding its config.
-fn enable(route: &mut Route, name: String) {
-    let config = FilterConfig { config: Some(Any::default()), ..FilterConfig::default() };
-    route.typed_per_filter_config.insert(name, pack(&config));
-}
-
-/// Deduplicates by name, keeping the first, and sorts by name. Many routes can share one item.
-fn first_by_name<'a, T>(all: impl Iterator<Item = &'a T>, name: fn(&T) -> &String) -> Vec<&'a T> {
-    let mut first: BTreeMap<&str, &T> = BTreeMap::new();
-    for one in all {
-        first.entry(name(one)).or_insert(one);
-    }
-    first.into_values().collect()
 }
 
 /// Whether the connection manager depends on this route.
@@ -332,8 +243,8 @@ mod tests {
         let kinds: Vec<&str> = ORDER.iter().map(|kind| kind.name.trim_start_matches("envoy.filters.http.")).collect();
         let wanted = "custom_response health_check fault cors csrf header_mutation ext_authz api_key_auth basic_auth \
                       oauth2 jwt_authn stateful_session buffer lua ext_proc wasm dynamic_modules geoip rbac \
-                      local_ratelimit ratelimit bandwidth_limit grpc_web grpc_stats credential_injector compressor \
-                      dynamic_forward_proxy router";
+                      rbac.dfp_loopback_deny local_ratelimit ratelimit bandwidth_limit grpc_web grpc_stats \
+                      credential_injector compressor router";
         assert_eq!(kinds.join(" "), wanted);
     }
 

@@ -1,10 +1,10 @@
 //! Request buffering. The filter is disabled by default; each route that uses it sets its own limit.
 
-use super::super::problem::Invalid;
 use crate::api::kubernetes::quantity::Quantity;
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::traffic::request_buffer::RequestBuffer;
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::extensions::filters::http::buffer::v3::{
@@ -13,16 +13,19 @@ use crate::xds::message::pb::extensions::filters::http::buffer::v3::{
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::route::Route;
 use crate::xds::message::values::uint32;
+use crate::xds::problem::Invalid;
 
 const NAME: &str = "envoy.filters.http.buffer";
 
-pub(super) fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+pub(super) const KIND: Kind = Kind { route, fault, ..Kind::new(NAME, chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     // Envoy requires a limit here although every route overrides it, so use the first route's.
     let first = chained.routes.iter().find_map(|route| buffer(route)?.ok());
-    Ok(first.map(|buffer| HttpFilter { disabled: true, ..super::filter(NAME, &buffer) }).into_iter().collect())
+    Ok(first.map(|buffer| kind::disabled(NAME, &buffer)).into_iter().collect())
 }
 
-pub(super) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     if let Some(Ok(buffer)) = buffer(source) {
         let config = BufferPerRoute { r#override: Some(Override::Buffer(buffer)) };
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));
@@ -30,7 +33,7 @@ pub(super) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 }
 
 /// Checks that the limit is in the range Envoy accepts.
-pub(super) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
+fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     buffer(source).transpose().map(drop)
 }
 

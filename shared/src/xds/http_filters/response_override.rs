@@ -1,6 +1,5 @@
 //! Response overrides: one filter for each policy, disabled until one of the policy's routes enables it.
 
-use super::super::problem::Invalid;
 use crate::api::backend_traffic_policy::response_override::ResponseOverrideSource;
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::custom_response::CustomResponse;
@@ -10,17 +9,17 @@ use crate::ir::route::string_match::StringMatch;
 use crate::ir::traffic::response_override::{
     CustomResponseMatch, ResponseOverride, ResponseOverrideRule, StatusCodeMatch, StatusCodeRange,
 };
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::cel::{CelMatcher, HttpAttributesCelMatchInput};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::cel::expr::{Call, ExprKind, Ident, Select};
 use crate::xds::message::pb::cel::{Constant, Expr, ParsedExpr, constant::ConstantKind};
-use crate::xds::message::pb::cncf::core::v3::TypedExtensionConfig;
 use crate::xds::message::pb::cncf::r#type::matcher::v3::{
     Matcher, RegexMatcher, StringMatcher, matcher,
     matcher::OnMatch,
     matcher::matcher_list::predicate,
-    matcher::matcher_list::{FieldMatcher, Predicate, predicate::PredicateList},
+    matcher::matcher_list::{FieldMatcher, Predicate},
     regex_matcher,
     string_matcher::MatchPattern,
 };
@@ -40,26 +39,30 @@ use crate::xds::message::pb::matcher::{
 };
 use crate::xds::message::pb::route::{RedirectAction, Route, redirect_action};
 use crate::xds::message::pb::wkt::Any;
+use crate::xds::message::predicate::{all, any, extension, single};
 use crate::xds::message::values::uint32;
+use crate::xds::problem::Invalid;
 use crate::xds::route::headers::added_headers;
 
 /// The default status of a redirect.
 const FOUND: u32 = 302;
 
-pub(super) fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
-    let all = super::first_by_name(chained.routes.iter().filter_map(|route| overridden(route)), |one| &one.name);
+pub(super) const KIND: Kind = Kind { route, fault, ..Kind::new("envoy.filters.http.custom_response", chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+    let all = kind::first_by_name(chained.routes.iter().filter_map(|route| overridden(route)), |one| &one.name);
     // Routes whose override config can't be built are closed.
     Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
 }
 
-pub(super) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     if let Some(one) = overridden(source) {
-        super::enable(route, filter_name(one));
+        kind::enable(route, filter_name(one));
     }
 }
 
 /// Checks that the filter config of the route's response override can be built.
-pub(super) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
+fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     overridden(source).map_or(Ok(()), |one| filter(one).map(drop))
 }
 
@@ -68,7 +71,7 @@ fn overridden(source: &HttpRoute) -> Option<&ResponseOverride> {
 }
 
 fn filter_name(source: &ResponseOverride) -> String {
-    format!("envoy.filters.http.custom_response/{}", source.name)
+    format!("{}/{}", KIND.name, source.name)
 }
 
 fn filter(source: &ResponseOverride) -> Result<HttpFilter, Invalid> {
@@ -79,21 +82,15 @@ fn filter(source: &ResponseOverride) -> Result<HttpFilter, Invalid> {
             ..Matcher::default()
         }),
     };
-    Ok(HttpFilter { disabled: true, ..super::filter(&filter_name(source), &config) })
+    Ok(kind::disabled(&filter_name(source), &config))
 }
 
 fn rule(source: &ResponseOverrideRule) -> Result<FieldMatcher, Invalid> {
     let ResponseOverrideRule { name, r#match, response, redirect, source: whose } = source;
     let CustomResponseMatch { status_codes, response_headers } = r#match;
     let mut conditions = Vec::new();
-    if !status_codes.is_empty() {
-        let any = status_codes.iter().map(status).collect();
-        conditions.push(list(any, predicate::MatchType::OrMatcher));
-    }
-    if !response_headers.is_empty() {
-        let all = response_headers.iter().map(header).collect::<Result<_, _>>()?;
-        conditions.push(list(all, predicate::MatchType::AndMatcher));
-    }
+    conditions.extend(any(status_codes.iter().map(status).collect()));
+    conditions.extend(all(response_headers.iter().map(header).collect::<Result<_, _>>()?));
     if conditions.is_empty() {
         return Err(Invalid::new(
             "traffic.responseOverride",
@@ -106,8 +103,8 @@ fn rule(source: &ResponseOverrideRule) -> Result<FieldMatcher, Invalid> {
         Some(ResponseOverrideSource::All) | None => None,
     };
     if let Some(local) = local {
-        let input = input("http-response-local-reply-match-input", pack(&HttpResponseLocalReplyMatchInput {}));
-        conditions.push(matches(input, MatchPattern::Exact(local.to_owned())));
+        let input = pack(&HttpResponseLocalReplyMatchInput {});
+        conditions.push(matches("http-response-local-reply-match-input", input, MatchPattern::Exact(local.to_owned())));
     }
     let action = match (redirect, response) {
         (Some(redirect), _) => pack(&redirect_policy(redirect)),
@@ -115,48 +112,32 @@ fn rule(source: &ResponseOverrideRule) -> Result<FieldMatcher, Invalid> {
         (None, None) => pack(&LocalResponsePolicy::default()),
     };
     Ok(FieldMatcher {
-        predicate: Some(list(conditions, predicate::MatchType::AndMatcher)),
+        predicate: all(conditions),
         on_match: Some(OnMatch {
-            on_match: Some(matcher::on_match::OnMatch::Action(input(name, action))),
+            on_match: Some(matcher::on_match::OnMatch::Action(extension(name, action))),
             ..OnMatch::default()
         }),
     })
 }
 
-/// Joins predicates with `several`. A single one is returned as is, since Envoy rejects lists of one.
-fn list(mut predicates: Vec<Predicate>, several: fn(PredicateList) -> predicate::MatchType) -> Predicate {
-    match (predicates.pop(), predicates.is_empty()) {
-        (Some(only), true) => only,
-        (last, _) => {
-            predicates.extend(last);
-            Predicate { match_type: Some(several(PredicateList { predicate: predicates })) }
-        }
-    }
-}
-
-fn input(name: &str, config: Any) -> TypedExtensionConfig {
-    TypedExtensionConfig { name: name.to_owned(), typed_config: Some(config) }
-}
-
-fn single(input: TypedExtensionConfig, matcher: predicate::single_predicate::Matcher) -> Predicate {
-    let single = predicate::SinglePredicate { input: Some(input), matcher: Some(matcher) };
-    Predicate { match_type: Some(predicate::MatchType::SinglePredicate(single)) }
-}
-
-fn matches(input: TypedExtensionConfig, pattern: MatchPattern) -> Predicate {
+fn matches(name: &str, input: Any, pattern: MatchPattern) -> Predicate {
     let value = StringMatcher { match_pattern: Some(pattern), ..StringMatcher::default() };
-    single(input, predicate::single_predicate::Matcher::ValueMatch(value))
+    single(name, input, predicate::single_predicate::Matcher::ValueMatch(value))
 }
 
 fn status(source: &StatusCodeMatch) -> Predicate {
     let StatusCodeMatch { value, range } = source;
     if let Some(range) = range {
-        let attributes = input("http-attributes-cel-match-input", pack(&HttpAttributesCelMatchInput {}));
-        let within = input("cel-matcher", pack(&status_within(range)));
-        return single(attributes, predicate::single_predicate::Matcher::CustomMatch(within));
+        let attributes = pack(&HttpAttributesCelMatchInput {});
+        let within = extension("cel-matcher", pack(&status_within(range)));
+        return single(
+            "http-attributes-cel-match-input",
+            attributes,
+            predicate::single_predicate::Matcher::CustomMatch(within),
+        );
     }
-    let code = input("http-response-status-code-match-input", pack(&HttpResponseStatusCodeMatchInput {}));
-    matches(code, MatchPattern::Exact(value.unwrap_or_default().to_string()))
+    let code = pack(&HttpResponseStatusCodeMatchInput {});
+    matches("http-response-status-code-match-input", code, MatchPattern::Exact(value.unwrap_or_default().to_string()))
 }
 
 /// `response.code >= start && response.code <= end`; node IDs are numbered as a CEL parser would.
@@ -201,7 +182,7 @@ fn header(source: &StringMatch) -> Result<Predicate, Invalid> {
             Invalid::new("traffic.responseOverride", format!("the header {name} is compared with nothing"))
         })?;
     let config = pack(&HttpResponseHeaderMatchInput { header_name: name.clone() });
-    Ok(matches(input("http-response-header-match-input", config), pattern))
+    Ok(matches("http-response-header-match-input", config, pattern))
 }
 
 fn redirect_policy(source: &Redirect) -> RedirectPolicy {

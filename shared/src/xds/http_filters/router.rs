@@ -1,14 +1,16 @@
 //! The router, which ends every chain.
 
-use super::super::problem::Invalid;
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
-use crate::xds::message::encode::pack;
 use crate::xds::message::pb::accesslog::AccessLog;
 use crate::xds::message::pb::extensions::filters::http::router::v3::{Router, router::UpstreamAccessLogOptions};
-use crate::xds::message::pb::hcm::{HttpFilter, http_filter};
+use crate::xds::message::pb::hcm::HttpFilter;
+use crate::xds::problem::Invalid;
 use crate::xds::telemetry::access_log::{Place, access_logs};
 
-pub(super) fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+pub(super) const KIND: Kind = Kind::new("envoy.filters.http.router", chain);
+
+fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let envoy_headers = chained.listener.headers.as_ref().is_some_and(|headers| headers.enable_envoy_headers);
     Ok(vec![filter(envoy_headers, access_logs(source.access_log, Place::Upstream)?)])
 }
@@ -24,9 +26,5 @@ pub(in crate::xds) fn filter(envoy_headers: bool, upstream_log: Vec<AccessLog>) 
         upstream_log,
         ..Router::default()
     };
-    HttpFilter {
-        name: "envoy.filters.http.router".to_owned(),
-        config_type: Some(http_filter::ConfigType::TypedConfig(pack(&config))),
-        ..HttpFilter::default()
-    }
+    kind::filter(KIND.name, &config)
 }

@@ -1,10 +1,9 @@
 //! Session persistence. The filter is disabled by default; each route that uses it sets its own options.
 
-use super::super::problem::Invalid;
-use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::route::session_persistence::SessionPersistence;
 use crate::ir::route::string_match::StringMatch;
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::TypedExtensionConfig;
@@ -13,28 +12,23 @@ use crate::xds::message::pb::extensions::filters::http::stateful_session::v3::{
 };
 use crate::xds::message::pb::extensions::http::stateful_session::cookie::v3::CookieBasedSessionState;
 use crate::xds::message::pb::extensions::http::stateful_session::header::v3::HeaderBasedSessionState;
-use crate::xds::message::pb::hcm::{HttpFilter, http_filter};
+use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::route::Route;
 use crate::xds::message::values::{duration, extension};
+use crate::xds::problem::Invalid;
 use envoy_types::pb::envoy::r#type::http::v3::Cookie;
 
 const NAME: &str = "envoy.filters.http.stateful_session";
 
-pub(super) fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+pub(super) const KIND: Kind = Kind { route, ..Kind::new(NAME, chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     // Envoy requires options here although every route overrides them, so use the first route's.
     let first = chained.routes.iter().find_map(|route| session(route));
-    Ok(first
-        .map(|session| HttpFilter {
-            name: NAME.to_owned(),
-            config_type: Some(http_filter::ConfigType::TypedConfig(pack(&session))),
-            disabled: true,
-            ..HttpFilter::default()
-        })
-        .into_iter()
-        .collect())
+    Ok(first.map(|session| kind::disabled(NAME, &session)).into_iter().collect())
 }
 
-pub(super) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     if let Some(session) = session(source) {
         let config = StatefulSessionPerRoute { r#override: Some(Override::StatefulSession(session)) };
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));

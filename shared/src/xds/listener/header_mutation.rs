@@ -3,11 +3,12 @@
 use crate::ir::listener::client_settings::HeaderSettings;
 use crate::ir::route::header::AddHeader;
 use crate::ir::route::string_match::StringMatch;
-use crate::xds::message::encode::pack;
+use crate::xds::http_filters::kind::{self, Kind};
+use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::pb::core::TypedExtensionConfig;
 use crate::xds::message::pb::extensions::filters::http::header_mutation::v3::{HeaderMutation as Filter, Mutations};
 use crate::xds::message::pb::extensions::http::early_header_mutation::header_mutation::v3::HeaderMutation as EarlyMutation;
-use crate::xds::message::pb::hcm::{HttpFilter, http_filter};
+use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::mutation_rules::{HeaderMutation, header_mutation};
 use crate::xds::message::string_match::string_matcher;
 use crate::xds::message::values::extension;
@@ -38,23 +39,20 @@ pub(super) fn early_mutations(
 }
 
 /// The filter that changes response headers last.
-pub(in crate::xds) fn late_mutations(headers: Option<&HeaderSettings>) -> Result<Option<HttpFilter>, Invalid> {
-    let Some(headers) = headers else { return Ok(None) };
+pub(in crate::xds) const KIND: Kind = Kind::new("envoy.filters.http.header_mutation", late_mutations);
+
+fn late_mutations(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+    let Some(headers) = &chained.listener.headers else { return Ok(Vec::new()) };
     let response_mutations = mutations(
         &headers.late_add_response_headers,
         &headers.late_remove_response_headers,
         &headers.late_remove_response_headers_on_match,
     )?;
     if response_mutations.is_empty() {
-        return Ok(None);
+        return Ok(Vec::new());
     }
-    let config =
-        Filter { mutations: Some(Mutations { response_mutations, ..Mutations::default() }), ..Filter::default() };
-    Ok(Some(HttpFilter {
-        name: "envoy.filters.http.header_mutation".to_owned(),
-        config_type: Some(http_filter::ConfigType::TypedConfig(pack(&config))),
-        ..HttpFilter::default()
-    }))
+    let mutations = Some(Mutations { response_mutations, ..Mutations::default() });
+    Ok(vec![kind::filter(KIND.name, &Filter { mutations, ..Filter::default() })])
 }
 
 fn mutations(

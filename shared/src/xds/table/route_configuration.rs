@@ -37,7 +37,7 @@ pub(in crate::xds) fn config_tail(body: usize) -> Vec<u8> {
 
 /// An encoded virtual host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct EncodedHost<'b>(&'b [u8]);
+pub(crate) struct EncodedHost<'b>(pub(in crate::xds) &'b [u8]);
 
 impl<'b> EncodedHost<'b> {
     pub(crate) fn name(self) -> &'b str {
@@ -49,7 +49,7 @@ impl<'b> EncodedHost<'b> {
     }
 
     pub(crate) fn route_names(self) -> impl Iterator<Item = &'b str> {
-        contents(self.0, ROUTES).flat_map(|route| texts(route, ROUTE_NAME))
+        contents(self.0, ROUTES).map(route_name)
     }
 }
 
@@ -68,6 +68,11 @@ pub(crate) fn with_hosts<'b>(configuration: &'b [u8], mut wanted: impl FnMut(Enc
         }
     }
     kept
+}
+
+/// The name of an encoded route.
+pub(in crate::xds) fn route_name(route: &[u8]) -> &str {
+    texts(route, ROUTE_NAME).next().unwrap_or_default()
 }
 
 fn contents(message: &[u8], number: u32) -> impl Iterator<Item = &[u8]> {

@@ -4,6 +4,7 @@ use crate::ir::extensions::dynamic_module::{DynamicModule, RemoteDynamicModuleSo
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::xds::cluster::external_service::ExternalService;
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::{
@@ -16,25 +17,23 @@ use crate::xds::message::pb::route::Route;
 use crate::xds::message::values::json_text;
 use crate::xds::problem::Invalid;
 
-pub(in crate::xds::http_filters) fn chain(
-    _: &HcmSource<'_>,
-    chained: &ChainListener<'_>,
-) -> Result<Vec<HttpFilter>, Invalid> {
-    let all = crate::xds::http_filters::first_by_name(chained.routes.iter().flat_map(|route| modules(route)), |one| {
-        &one.name
-    });
+pub(in crate::xds) const KIND: Kind =
+    Kind { route, fault, numbered: true, ..Kind::new("envoy.filters.http.dynamic_modules", chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+    let all = kind::first_by_name(chained.routes.iter().flat_map(|route| modules(route)), |one| &one.name);
     // Routes whose module config can't be built are closed.
     Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
 }
 
-pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     for one in modules(source) {
-        crate::xds::http_filters::enable(route, filter_name(one));
+        kind::enable(route, filter_name(one));
     }
 }
 
 /// Checks that the filter config of each of the route's modules can be built.
-pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
+fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     modules(source).iter().try_for_each(|one| filter(one).map(drop))
 }
 
@@ -52,7 +51,7 @@ fn service(source: &RemoteDynamicModuleSource) -> ExternalService<'_> {
 }
 
 fn filter_name(source: &DynamicModule) -> String {
-    format!("envoy.filters.http.dynamic_modules/{}", source.name)
+    format!("{}/{}", KIND.name, source.name)
 }
 
 fn filter(source: &DynamicModule) -> Result<HttpFilter, Invalid> {
@@ -88,5 +87,5 @@ fn filter(source: &DynamicModule) -> Result<HttpFilter, Invalid> {
         filter_config: config.as_ref().map(|config| pack(&json_text(Some(config)))),
         terminal_filter: *terminal_filter,
     };
-    Ok(HttpFilter { disabled: true, ..crate::xds::http_filters::filter(&filter_name(source), &config) })
+    Ok(kind::disabled(&filter_name(source), &config))
 }

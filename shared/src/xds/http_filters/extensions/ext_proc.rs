@@ -5,6 +5,7 @@ use crate::ir::extensions::ext_proc::ExtProc;
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::xds::cluster::external_service::ExternalService;
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::pb::core::{GrpcService, grpc_service};
 use crate::xds::message::pb::extensions::filters::http::ext_proc::v3::{
@@ -21,26 +22,23 @@ use crate::xds::problem::Invalid;
 /// The timeout of the whole gRPC stream for one request.
 const TIMEOUT_SECONDS: i64 = 10;
 
-pub(in crate::xds::http_filters) fn chain(
-    _: &HcmSource<'_>,
-    chained: &ChainListener<'_>,
-) -> Result<Vec<HttpFilter>, Invalid> {
-    let all =
-        crate::xds::http_filters::first_by_name(chained.routes.iter().flat_map(|route| processors(route)), |one| {
-            &one.name
-        });
+pub(in crate::xds) const KIND: Kind =
+    Kind { route, fault, numbered: true, ..Kind::new("envoy.filters.http.ext_proc", chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+    let all = kind::first_by_name(chained.routes.iter().flat_map(|route| processors(route)), |one| &one.name);
     // Routes whose processor config can't be built are closed.
     Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
 }
 
-pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     for one in processors(source) {
-        crate::xds::http_filters::enable(route, filter_name(one));
+        kind::enable(route, filter_name(one));
     }
 }
 
 /// Checks that the filter config of each of the route's processors can be built.
-pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
+fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     processors(source).iter().try_for_each(|one| filter(one).map(drop))
 }
 
@@ -58,7 +56,7 @@ fn service(source: &ExtProc) -> ExternalService<'_> {
 }
 
 fn filter_name(source: &ExtProc) -> String {
-    format!("envoy.filters.http.ext_proc/{}", source.name)
+    format!("{}/{}", KIND.name, source.name)
 }
 
 fn filter(source: &ExtProc) -> Result<HttpFilter, Invalid> {
@@ -122,7 +120,7 @@ fn filter(source: &ExtProc) -> Result<HttpFilter, Invalid> {
         status_on_error: status_on_error.map(|code| HttpStatus { code }),
         ..ExternalProcessor::default()
     };
-    Ok(HttpFilter { disabled: true, ..crate::xds::http_filters::filter(&filter_name(source), &config) })
+    Ok(kind::disabled(&filter_name(source), &config))
 }
 
 const fn sent(wanted: bool) -> HeaderSendMode {

@@ -3,6 +3,7 @@
 use crate::ir::extensions::lua::Lua;
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::{DataSource, data_source::Specifier};
@@ -12,20 +13,18 @@ use crate::xds::message::pb::route::Route;
 use crate::xds::message::values::json_object;
 use crate::xds::problem::Invalid;
 
-pub(in crate::xds::http_filters) fn chain(
-    _: &HcmSource<'_>,
-    chained: &ChainListener<'_>,
-) -> Result<Vec<HttpFilter>, Invalid> {
-    let all = crate::xds::http_filters::first_by_name(chained.routes.iter().flat_map(|route| scripts(route)), |one| {
-        &one.name
-    });
+pub(in crate::xds) const KIND: Kind =
+    Kind { route, fault, numbered: true, ..Kind::new("envoy.filters.http.lua", chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+    let all = kind::first_by_name(chained.routes.iter().flat_map(|route| scripts(route)), |one| &one.name);
     Ok(all.into_iter().map(filter).collect())
 }
 
-pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     for one in scripts(source) {
         match one.filter_context.as_ref().and_then(json_object) {
-            None => crate::xds::http_filters::enable(route, filter_name(one)),
+            None => kind::enable(route, filter_name(one)),
             Some(context) => {
                 let config = LuaPerRoute { filter_context: Some(context), ..LuaPerRoute::default() };
                 route.typed_per_filter_config.insert(filter_name(one), pack(&config));
@@ -35,7 +34,7 @@ pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute,
 }
 
 /// Checks that every script has source code.
-pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
+fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     if scripts(source).iter().any(|one| one.code.as_ref().is_none_or(String::is_empty)) {
         return Err(Invalid::new("envoyExtensions.luas", "a script has no source"));
     }
@@ -47,7 +46,7 @@ fn scripts(source: &HttpRoute) -> &[Lua] {
 }
 
 fn filter_name(source: &Lua) -> String {
-    format!("envoy.filters.http.lua/{}", source.name)
+    format!("{}/{}", KIND.name, source.name)
 }
 
 fn filter(source: &Lua) -> HttpFilter {
@@ -60,5 +59,5 @@ fn filter(source: &Lua) -> HttpFilter {
         }),
         ..Filter::default()
     };
-    HttpFilter { disabled: true, ..crate::xds::http_filters::filter(&filter_name(source), &config) }
+    kind::disabled(&filter_name(source), &config)
 }

@@ -4,6 +4,7 @@ use crate::api::duration::Duration;
 use crate::ir::extensions::wasm::{HttpWasmCode, Wasm};
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::{
@@ -23,25 +24,23 @@ const FETCH_RETRIES: u32 = 10;
 const FIRST_WAIT: Duration = Duration::from_secs(1);
 const LONGEST_WAIT: Duration = Duration::from_secs(30);
 
-pub(in crate::xds::http_filters) fn chain(
-    source: &HcmSource<'_>,
-    chained: &ChainListener<'_>,
-) -> Result<Vec<HttpFilter>, Invalid> {
-    let all = crate::xds::http_filters::first_by_name(chained.routes.iter().flat_map(|route| modules(route)), |one| {
-        &one.name
-    });
+pub(in crate::xds) const KIND: Kind =
+    Kind { route, fault, numbered: true, ..Kind::new("envoy.filters.http.wasm", chain) };
+
+fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+    let all = kind::first_by_name(chained.routes.iter().flat_map(|route| modules(route)), |one| &one.name);
     // Routes whose module has no code are closed.
     Ok(all.into_iter().filter_map(|one| filter(one, source.options.strict).ok()).collect())
 }
 
-pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     for one in modules(source) {
-        crate::xds::http_filters::enable(route, filter_name(one));
+        kind::enable(route, filter_name(one));
     }
 }
 
 /// Checks that every module has a code source.
-pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
+fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     modules(source).iter().try_for_each(|one| filter(one, true).map(drop))
 }
 
@@ -51,7 +50,7 @@ pub(in crate::xds) fn modules(source: &HttpRoute) -> &[Wasm] {
 }
 
 fn filter_name(source: &Wasm) -> String {
-    format!("envoy.filters.http.wasm/{}", source.name)
+    format!("{}/{}", KIND.name, source.name)
 }
 
 /// Builds the filter. Envoy 1.39 keeps using the VM of a `vm_id` even when the fetched code changes, so
@@ -80,7 +79,7 @@ fn filter(source: &Wasm, has_own_machine: bool) -> Result<HttpFilter, Invalid> {
         ..PluginConfig::default()
     };
     let config = Filter { config: Some(plugin) };
-    Ok(HttpFilter { disabled: true, ..crate::xds::http_filters::filter(&filter_name(source), &config) })
+    Ok(kind::disabled(&filter_name(source), &config))
 }
 
 fn fetched(source: &HttpWasmCode) -> AsyncDataSource {

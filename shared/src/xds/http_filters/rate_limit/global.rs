@@ -7,6 +7,7 @@ use super::{AddressKeys, Condition, alternatives, generic, header_option};
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::traffic::rate_limit::{GlobalRateLimit, RateLimitCost, RateLimitRule, RateLimitValueMetadata};
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::{ApiVersion, GrpcService, grpc_service};
@@ -26,10 +27,9 @@ const NAME: &str = "envoy.filters.http.ratelimit";
 /// The cluster of the rate limit service.
 pub(crate) const CLUSTER: &str = "ratelimit_cluster";
 
-pub(in crate::xds::http_filters) fn chain(
-    source: &HcmSource<'_>,
-    chained: &ChainListener<'_>,
-) -> Result<Vec<HttpFilter>, Invalid> {
+pub(in crate::xds) const KIND: Kind = Kind { route, ..Kind::new(NAME, chain) };
+
+fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let mut limits = chained.routes.iter().filter_map(|route| limit(route)).peekable();
     if limits.peek().is_none() {
         return Ok(Vec::new());
@@ -40,7 +40,7 @@ pub(in crate::xds::http_filters) fn chain(
     Ok(domains.iter().map(|domain| filter(domain, source, chained.listener)).collect())
 }
 
-pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, RouteOptions { listener, .. }: RouteOptions<'_>) {
     // Direct responses and redirects aren't rate limited.
     let (Some(limit), Some(route::Action::Route(_))) = (limit(source), &route.action) else { return };
     let own = listener.core.name.as_str();
@@ -171,7 +171,7 @@ fn filter(domain: &str, source: &HcmSource<'_>, listener: &HttpListener) -> Http
         .into(),
         ..RateLimitFilter::default()
     };
-    super::super::filter(&filter_name(domain, &listener.core.name), &config)
+    kind::filter(&filter_name(domain, &listener.core.name), &config)
 }
 
 /// Envoy's rate limit actions for one rule: for the request, and for the response cost when the stream is done.

@@ -5,6 +5,7 @@ use crate::api::backend_traffic_policy::rate_limit::XRateLimitHeadersOption;
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::traffic::rate_limit::{LocalRateLimit, RateLimitValue};
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::RuntimeFractionalPercent;
@@ -23,20 +24,19 @@ const STAT_PREFIX: &str = "http_local_rate_limiter";
 /// How many distinct values are tracked at once, across all rules that count them separately.
 const DISTINCT_VALUES: u32 = 10_000;
 
-pub(in crate::xds::http_filters) fn chain(
-    _: &HcmSource<'_>,
-    chained: &ChainListener<'_>,
-) -> Result<Vec<HttpFilter>, Invalid> {
+pub(in crate::xds) const KIND: Kind = Kind { route, fault, ..Kind::new(NAME, chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let config = || EnvoyLocalRateLimit {
         stat_prefix: STAT_PREFIX.to_owned(),
         max_dynamic_descriptors: Some(uint32(DISTINCT_VALUES)),
         ..EnvoyLocalRateLimit::default()
     };
     let wanted = chained.routes.iter().any(|route| limit(route).is_some());
-    Ok(wanted.then(|| super::super::filter(NAME, &config())).into_iter().collect())
+    Ok(wanted.then(|| kind::filter(NAME, &config())).into_iter().collect())
 }
 
-pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, RouteOptions { listener, .. }: RouteOptions<'_>) {
     // Direct responses and redirects aren't rate limited.
     if let (Some(limit), Some(route::Action::Route(_))) = (limit(source), &route.action) {
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config(limit, listener)));
@@ -44,7 +44,7 @@ pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute,
 }
 
 /// Checks for a limit that would make Envoy reject the whole route configuration.
-pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
+fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     let Some(limit) = limit(source) else { return Ok(()) };
     let mut limits = std::iter::once(&limit.default).chain(limit.rules.iter().map(|rule| &rule.limit));
     if limits.any(|limit| limit.requests == 0 || limit.seconds().is_none()) {

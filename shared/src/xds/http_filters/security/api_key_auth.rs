@@ -1,8 +1,8 @@
 //! API key authentication. The filter is disabled by default; each route that uses it sets its own keys.
 
-use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::security::api_key_auth::{ApiKeyAuth, ApiKeyCredential, ExtractFrom};
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::extensions::filters::http::api_key_auth::v3::{
@@ -14,19 +14,15 @@ use crate::xds::problem::Invalid;
 
 const NAME: &str = "envoy.filters.http.api_key_auth";
 
-pub(in crate::xds::http_filters) fn chain(
-    _: &HcmSource<'_>,
-    chained: &ChainListener<'_>,
-) -> Result<Vec<HttpFilter>, Invalid> {
+pub(in crate::xds) const KIND: Kind = Kind { route, ..Kind::new(NAME, chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     // Envoy requires options here although every route overrides them, so use the first route's.
     let first = chained.routes.iter().find_map(|route| keys(route)).map(options);
-    Ok(first
-        .map(|config| HttpFilter { disabled: true, ..crate::xds::http_filters::filter(NAME, &config) })
-        .into_iter()
-        .collect())
+    Ok(first.map(|config| kind::disabled(NAME, &config)).into_iter().collect())
 }
 
-pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     if let Some(auth) = keys(source) {
         let Filter { credentials, key_sources, forwarding } = options(auth);
         let config = ApiKeyAuthPerRoute { credentials, key_sources, forwarding, ..ApiKeyAuthPerRoute::default() };

@@ -10,6 +10,7 @@ use crate::ir::security::authorization::{Authorization, AuthorizationRule, Princ
 use crate::ir::traffic::rate_limit::CidrMatch;
 use crate::values::RegularExpression;
 use crate::values::regular_expression::of_path;
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::http_filters::security::{geo_ip, jwt};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::cel::{HttpAttributesCelMatchInput, cel_matcher};
@@ -38,15 +39,14 @@ use crate::xds::problem::Invalid;
 
 const NAME: &str = "envoy.filters.http.rbac";
 
-pub(in crate::xds::http_filters) fn chain(
-    _: &HcmSource<'_>,
-    chained: &ChainListener<'_>,
-) -> Result<Vec<HttpFilter>, Invalid> {
+pub(in crate::xds) const KIND: Kind = Kind { route, fault, ..Kind::new(NAME, chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let wanted = chained.routes.iter().any(|route| rules(route).is_some());
-    Ok(wanted.then(|| crate::xds::http_filters::filter(NAME, &Rbac::default())).into_iter().collect())
+    Ok(wanted.then(|| kind::filter(NAME, &Rbac::default())).into_iter().collect())
 }
 
-pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, strict: bool) {
+fn route(route: &mut Route, source: &HttpRoute, RouteOptions { strict, .. }: RouteOptions<'_>) {
     if let Some(Ok(matcher)) = rules(source).map(|rules| rules_of_requests(rules, strict)) {
         let config = RbacPerRoute { rbac: Some(Rbac { matcher: Some(matcher), ..Rbac::default() }) };
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));
@@ -54,7 +54,7 @@ pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute,
 }
 
 /// Checks that the route's rules can be enforced.
-pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, listener: &HttpListener) -> Result<(), Invalid> {
+fn fault(source: &HttpRoute, listener: &HttpListener) -> Result<(), Invalid> {
     let Some(rules) = rules(source) else { return Ok(()) };
     if rules.uses_client_ip_geo_locations() && !geo_ip::is_known(listener) {
         let message = "its rules ask where clients are, and the listener has no database that tells";

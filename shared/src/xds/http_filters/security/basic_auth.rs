@@ -1,8 +1,8 @@
 //! Basic authentication: one filter for each list of users, disabled until a route enables it.
 
-use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::security::basic_auth::BasicAuth;
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::extensions::filters::http::basic_auth::v3::{BasicAuth as Filter, BasicAuthPerRoute};
@@ -11,18 +11,14 @@ use crate::xds::message::pb::route::Route;
 use crate::xds::message::values::inline_bytes;
 use crate::xds::problem::Invalid;
 
-pub(in crate::xds::http_filters) fn chain(
-    _: &HcmSource<'_>,
-    chained: &ChainListener<'_>,
-) -> Result<Vec<HttpFilter>, Invalid> {
-    let lists =
-        crate::xds::http_filters::first_by_name(chained.routes.iter().filter_map(|route| users(route)), |auth| {
-            &auth.name
-        });
+pub(in crate::xds) const KIND: Kind = Kind { route, ..Kind::new("envoy.filters.http.basic_auth", chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+    let lists = kind::first_by_name(chained.routes.iter().filter_map(|route| users(route)), |auth| &auth.name);
     Ok(lists.into_iter().map(filter).collect())
 }
 
-pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     if let Some(auth) = users(source) {
         let config = BasicAuthPerRoute { users: Some(inline_bytes(auth.users.as_slice())) };
         route.typed_per_filter_config.insert(filter_name(auth), pack(&config));
@@ -34,7 +30,7 @@ fn users(source: &HttpRoute) -> Option<&BasicAuth> {
 }
 
 fn filter_name(source: &BasicAuth) -> String {
-    format!("envoy.filters.http.basic_auth/{}", source.name)
+    format!("{}/{}", KIND.name, source.name)
 }
 
 fn filter(source: &BasicAuth) -> HttpFilter {
@@ -44,5 +40,5 @@ fn filter(source: &BasicAuth) -> HttpFilter {
         forward_username_header: forward_username_header.clone().unwrap_or_default(),
         ..Filter::default()
     };
-    HttpFilter { disabled: true, ..crate::xds::http_filters::filter(&filter_name(source), &config) }
+    kind::disabled(&filter_name(source), &config)
 }

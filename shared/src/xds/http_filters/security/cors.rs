@@ -1,12 +1,12 @@
 //! Cross-origin rules.
 
-use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::security::cors::Cors;
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::extensions::filters::http::cors::v3::{Cors as Filter, CorsPolicy};
-use crate::xds::message::pb::hcm::{HttpFilter, http_filter};
+use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::route::Route;
 use crate::xds::message::string_match::string_matcher;
 use crate::xds::message::values::boolean;
@@ -14,22 +14,14 @@ use crate::xds::problem::Invalid;
 
 const NAME: &str = "envoy.filters.http.cors";
 
-pub(in crate::xds::http_filters) fn chain(
-    _: &HcmSource<'_>,
-    chained: &ChainListener<'_>,
-) -> Result<Vec<HttpFilter>, Invalid> {
+pub(in crate::xds) const KIND: Kind = Kind { route, ..Kind::new(NAME, chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let wanted = chained.routes.iter().any(|route| rules(route).is_some());
-    Ok(wanted
-        .then(|| HttpFilter {
-            name: NAME.to_owned(),
-            config_type: Some(http_filter::ConfigType::TypedConfig(pack(&Filter {}))),
-            ..HttpFilter::default()
-        })
-        .into_iter()
-        .collect())
+    Ok(wanted.then(|| kind::filter(NAME, &Filter {})).into_iter().collect())
 }
 
-pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     if let Some(rules) = rules(source) {
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&policy(rules)));
     }

@@ -1,35 +1,33 @@
 //! Credential injection: for a route, by a filter that only that route enables; for a backend, by an upstream filter on
 //! its cluster.
 
-use crate::ir::listener::http::HttpListener;
 use crate::ir::route::credential_injection::CredentialInjection;
 use crate::ir::route::http::HttpRoute;
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
-use crate::xds::message::encode::pack;
 use crate::xds::message::pb::extensions::filters::http::credential_injector::v3::CredentialInjector;
 use crate::xds::message::pb::extensions::http::injected_credentials::generic::v3::Generic;
-use crate::xds::message::pb::hcm::{HttpFilter, http_filter};
+use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::route::Route;
 use crate::xds::message::values::extension;
 use crate::xds::problem::Invalid;
 use crate::xds::tls::{sds::secret_reference, secrets::credential_name};
 
-pub(in crate::xds::http_filters) fn chain(
-    _: &HcmSource<'_>,
-    chained: &ChainListener<'_>,
-) -> Result<Vec<HttpFilter>, Invalid> {
+pub(in crate::xds) const KIND: Kind = Kind { route, ..Kind::new("envoy.filters.http.credential_injector", chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     Ok(chained.routes.iter().filter_map(|route| route.credential_injection.as_deref()).map(filter).collect())
 }
 
-pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     if let Some(injection) = source.credential_injection.as_deref() {
-        crate::xds::http_filters::enable(route, filter_name(injection));
+        kind::enable(route, filter_name(injection));
     }
 }
 
 /// The name of the filter for this credential.
 fn filter_name(source: &CredentialInjection) -> String {
-    format!("envoy.filters.http.credential_injector/{}", source.name)
+    format!("{}/{}", KIND.name, source.name)
 }
 
 /// The filter for this credential, off until a route enables it.
@@ -40,14 +38,10 @@ pub(in crate::xds) fn filter(source: &CredentialInjection) -> HttpFilter {
         header: header.clone().unwrap_or_default(),
         ..Generic::default()
     };
-    HttpFilter {
-        name: filter_name(source),
-        config_type: Some(http_filter::ConfigType::TypedConfig(pack(&CredentialInjector {
-            credential: Some(extension("envoy.http.injected_credentials.generic", &generic)),
-            overwrite: overwrite.unwrap_or_default(),
-            ..CredentialInjector::default()
-        }))),
-        disabled: true,
-        ..HttpFilter::default()
-    }
+    let config = CredentialInjector {
+        credential: Some(extension("envoy.http.injected_credentials.generic", &generic)),
+        overwrite: overwrite.unwrap_or_default(),
+        ..CredentialInjector::default()
+    };
+    kind::disabled(&filter_name(source), &config)
 }

@@ -1,9 +1,9 @@
 //! CSRF protection. The listener's filter enforces nothing by itself; rules are configured per route.
 
 use crate::api::gateway_api::fraction::Fraction;
-use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::security::csrf::Csrf;
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::RuntimeFractionalPercent;
@@ -17,16 +17,15 @@ use crate::xds::problem::Invalid;
 
 const NAME: &str = "envoy.filters.http.csrf";
 
-pub(in crate::xds::http_filters) fn chain(
-    _: &HcmSource<'_>,
-    chained: &ChainListener<'_>,
-) -> Result<Vec<HttpFilter>, Invalid> {
+pub(in crate::xds) const KIND: Kind = Kind { route, ..Kind::new(NAME, chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let wanted = chained.routes.iter().any(|route| rules(route).is_some());
     let config = || CsrfPolicy { filter_enabled: share(hundredths(0)), ..CsrfPolicy::default() };
-    Ok(wanted.then(|| crate::xds::http_filters::filter(NAME, &config())).into_iter().collect())
+    Ok(wanted.then(|| kind::filter(NAME, &config())).into_iter().collect())
 }
 
-pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     if let Some(rules) = rules(source) {
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&policy(rules)));
     }

@@ -4,6 +4,7 @@ use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::security::ext_auth::{BodyToExtAuth, ContextExtention, ExtAuth, GrpcExtAuthService, HttpExtAuthService};
 use crate::xds::cluster::external_service::{ExternalService, TIMEOUT};
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::metadata::NAMESPACE;
@@ -20,19 +21,15 @@ use crate::xds::message::string_match::exact;
 use crate::xds::message::values::duration;
 use crate::xds::problem::Invalid;
 
-pub(in crate::xds::http_filters) fn chain(
-    _: &HcmSource<'_>,
-    chained: &ChainListener<'_>,
-) -> Result<Vec<HttpFilter>, Invalid> {
-    let services =
-        crate::xds::http_filters::first_by_name(chained.routes.iter().filter_map(|route| decider(route)), |auth| {
-            &auth.name
-        });
+pub(in crate::xds) const KIND: Kind = Kind { route, fault, ..Kind::new("envoy.filters.http.ext_authz", chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+    let services = kind::first_by_name(chained.routes.iter().filter_map(|route| decider(route)), |auth| &auth.name);
     // Routes whose filter config can't be built are closed.
     Ok(services.into_iter().filter_map(|auth| filter(auth).ok()).collect())
 }
 
-pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     if let Some(auth) = decider(source) {
         let told = |ContextExtention { name, value }: &ContextExtention| {
             (name.clone(), String::from_utf8_lossy(value.as_slice()).into_owned())
@@ -47,7 +44,7 @@ pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute,
 }
 
 /// Checks that the route's external authorization config can be built.
-pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
+fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     decider(source).map_or(Ok(()), |auth| filter(auth).map(drop))
 }
 
@@ -63,7 +60,7 @@ fn decider(source: &HttpRoute) -> Option<&ExtAuth> {
 }
 
 fn filter_name(source: &ExtAuth) -> String {
-    format!("envoy.filters.http.ext_authz/{}", source.name)
+    format!("{}/{}", KIND.name, source.name)
 }
 
 fn filter(source: &ExtAuth) -> Result<HttpFilter, Invalid> {
@@ -134,7 +131,7 @@ fn filter(source: &ExtAuth) -> Result<HttpFilter, Invalid> {
         services: Some(services),
         ..ExtAuthz::default()
     };
-    Ok(HttpFilter { disabled: true, ..crate::xds::http_filters::filter(&filter_name(source), &config) })
+    Ok(kind::disabled(&filter_name(source), &config))
 }
 
 /// The service's URI. Envoy sends requests to the cluster, and only takes the host from the URI.

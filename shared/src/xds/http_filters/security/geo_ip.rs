@@ -7,6 +7,7 @@ use crate::ir::listener::geo_ip::GeoIpMaxMindProvider;
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::security::authorization::Authorization;
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::pb::cncf::r#type::matcher::v3::matcher::matcher_list::Predicate;
 use crate::xds::message::pb::extensions::filters::http::geoip::v3::{Geoip, geoip};
@@ -88,10 +89,9 @@ fn hidden(place: &ClientIpGeoLocation, by: fn(&GeoIpAnonymousMatch) -> Option<bo
     Some((by(place.anonymous.as_ref()?)?.to_string(), false))
 }
 
-pub(in crate::xds::http_filters) fn chain(
-    source: &HcmSource<'_>,
-    chained: &ChainListener<'_>,
-) -> Result<Vec<HttpFilter>, Invalid> {
+pub(in crate::xds) const KIND: Kind = Kind::new("envoy.filters.http.geoip", chain);
+
+fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let Some(databases) = databases(chained.listener) else { return Ok(Vec::new()) };
     let routes = || source.listeners.iter().flat_map(|chained| &chained.routes).copied();
     let mut keys = GeolocationFieldKeys::default();
@@ -127,7 +127,7 @@ pub(in crate::xds::http_filters) fn chain(
             config.xff_config = Some(geoip::XffConfig { xff_num_trusted_hops: hops.saturating_sub(1) });
         }
     }
-    Ok(vec![crate::xds::http_filters::filter("envoy.filters.http.geoip", &config)])
+    Ok(vec![kind::filter(KIND.name, &config)])
 }
 
 /// Whether the listener has a GeoIP database.

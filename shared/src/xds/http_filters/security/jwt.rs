@@ -7,6 +7,7 @@ use crate::ir::route::http::HttpRoute;
 use crate::ir::security::jwt::{Jwt, JwtProvider, RemoteJwks};
 use crate::names::hash;
 use crate::xds::cluster::external_service::ExternalService;
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::{encode, pack, put_field};
 use crate::xds::message::pb::core::{DataSource, HttpUri, data_source::Specifier};
@@ -25,10 +26,9 @@ pub(in crate::xds::http_filters) const NAME: &str = "envoy.filters.http.jwt_auth
 /// The length limit of generated names, which join any number of user-supplied provider names.
 const LONGEST_NAME: usize = 256;
 
-pub(in crate::xds::http_filters) fn chain(
-    source: &HcmSource<'_>,
-    chained: &ChainListener<'_>,
-) -> Result<Vec<HttpFilter>, Invalid> {
+pub(in crate::xds) const KIND: Kind = Kind { route, fault, ..Kind::new(NAME, chain) };
+
+fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     // The first listener adds the filter, with the providers of all listeners' routes.
     if !source.listeners.first().is_some_and(|first| std::ptr::eq(first, chained)) {
         return Ok(Vec::new());
@@ -46,10 +46,10 @@ pub(in crate::xds::http_filters) fn chain(
         config.providers.extend(providers);
         config.requirement_map.insert(name, requirement);
     }
-    Ok((!config.providers.is_empty()).then(|| crate::xds::http_filters::filter(NAME, &config)).into_iter().collect())
+    Ok((!config.providers.is_empty()).then(|| kind::filter(NAME, &config)).into_iter().collect())
 }
 
-pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     if let Some(Ok(Requirement { name, .. })) = tokens(source).map(requirement) {
         let config = PerRouteConfig { requirement_specifier: Some(RequirementSpecifier::RequirementName(name)) };
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));
@@ -57,7 +57,7 @@ pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute,
 }
 
 /// Checks that the config of the route's providers can be built.
-pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
+fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     tokens(source).map_or(Ok(()), |tokens| requirement(tokens).map(drop))
 }
 

@@ -9,6 +9,7 @@ use crate::ir::security::jwt::Jwt;
 use crate::ir::security::oidc::{Oidc, OidcProvider};
 use crate::values::RegularExpression;
 use crate::xds::cluster::external_service::ExternalService;
+use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::extensions::filters::http::oauth2::v3::{
@@ -26,15 +27,14 @@ use crate::xds::tls::secrets::{oidc_client_secret_name, oidc_hmac_secret_name};
 
 const NAME: &str = "envoy.filters.http.oauth2";
 
-pub(in crate::xds::http_filters) fn chain(
-    _: &HcmSource<'_>,
-    chained: &ChainListener<'_>,
-) -> Result<Vec<HttpFilter>, Invalid> {
+pub(in crate::xds) const KIND: Kind = Kind { route, fault, ..Kind::new(NAME, chain) };
+
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let wanted = chained.routes.iter().any(|route| login(route).is_some());
-    Ok(wanted.then(|| crate::xds::http_filters::filter(NAME, &OAuth2::default())).into_iter().collect())
+    Ok(wanted.then(|| kind::filter(NAME, &OAuth2::default())).into_iter().collect())
 }
 
-pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
     if let Some(Ok(config)) = login(source).map(|(oidc, security)| options(oidc, security)) {
         let config = OAuth2PerRoute { config: Some(config) };
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));
@@ -42,7 +42,7 @@ pub(in crate::xds::http_filters) fn route(route: &mut Route, source: &HttpRoute,
 }
 
 /// Checks that the route's OIDC config can be built.
-pub(in crate::xds::http_filters) fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
+fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
     login(source).map_or(Ok(()), |(oidc, security)| options(oidc, security).map(drop))
 }
 
