@@ -10,7 +10,7 @@ use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::infra::fleet::INVALID;
 use crate::infra::object::{InfraKind, InfraObject};
 use crate::reading::read;
-use crate::strategic_merge::{self, Shape};
+use crate::merge::{merge, strategic::Shape};
 
 /// A patch and its location in the configuration.
 pub(super) struct Patch<'a> {
@@ -86,17 +86,10 @@ fn infra_object(kind: InfraKind, metadata: &ObjectMeta, content: Value) -> Infra
 
 fn apply(mut content: Value, patch: &Patch<'_>) -> Result<Value, Diagnostic> {
     let KubernetesPatchSpec { r#type, value } = patch.said;
-    match r#type.unwrap_or(MergeType::StrategicMerge) {
-        MergeType::JsonMerge => json_patch::merge(&mut content, value),
-        MergeType::StrategicMerge => {
-            let (Value::Object(object), Value::Object(value)) = (&mut content, value) else {
-                return Err(patch.fault("it isn't an object; write the fields to change"));
-            };
-            strategic_merge::merge(object, value, patch.shape).map_err(|fault| patch.fault(fault))?;
-        }
-        MergeType::Replace => {
-            return Err(patch.fault("type Replace is for merging policies; use StrategicMerge or JSONMerge"));
-        }
+    let how = r#type.unwrap_or(MergeType::StrategicMerge);
+    if how == MergeType::Replace {
+        return Err(patch.fault("type Replace is for merging policies; use StrategicMerge or JSONMerge"));
     }
+    merge(&mut content, value, how, patch.shape).map_err(|fault| patch.fault(fault))?;
     Ok(content)
 }

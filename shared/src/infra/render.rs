@@ -15,7 +15,7 @@ use crate::infra::objects::service_account::service_account;
 use crate::infra::patch::{Patch, finished};
 use crate::infra::settings::Settings;
 use crate::ir::infra::Infra;
-use crate::strategic_merge::{AUTOSCALER, DISRUPTION_BUDGET, SERVICE, Shape, WORKLOAD};
+use crate::merge::strategic::{AUTOSCALER, DISRUPTION_BUDGET, SERVICE, Shape, WORKLOAD};
 
 /// The objects of one fleet, in the order they are applied.
 ///

@@ -7,7 +7,7 @@ use super::message::rules;
 use super::table::{Resource, ResourceType, Table};
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::ir::patch::{EnvoyPatchPolicy, JsonPatchConfig, JsonPatchOp, Patched};
-use crate::json_operations::{self, Allowance};
+use crate::merge::{self, patch::Allowance};
 use crate::names::SYSTEM_TRUST_STORE;
 
 /// Reasons of the condition `Programmed`.
@@ -54,7 +54,7 @@ fn apply_one(patch: &JsonPatchConfig, table: &mut Table, allowance: &mut Allowan
                 return Err(fault("name", format!("{name} is shared by all who trust the system's authorities")));
             }
             let mut json = to_named_json(kind, found, Naming::Proto).map_err(|error| fault("name", error.message))?;
-            json_operations::apply_one(&mut json, operation, allowance).map_err(|wrong| wrong.within("operation"))?;
+            merge::patch::apply_one(&mut json, operation, allowance).map_err(|wrong| wrong.within("operation"))?;
             json
         }
     };

@@ -28,8 +28,7 @@ const SHARED: &[(&str, &[&str], &str)] = &[
         &["api", "diagnostic", "values"],
         "the IR is data: it doesn't know where it came from or what becomes of it",
     ),
-    ("strategic_merge", &[], "a patch is merged into a document by rules that are said here"),
-    ("json_operations", &["ir", "diagnostic"], "a patch is applied to a document, whatever it's a document of"),
+    ("merge", &["api", "ir", "diagnostic"], "a patch is applied to a document, whatever it's a document of"),
     (
         "resources",
         &["api", "names", "diagnostic", "schema", "reading", "similar", "extension_server"],
@@ -38,17 +37,17 @@ const SHARED: &[(&str, &[&str], &str)] = &[
     ("status", &["api", "names", "diagnostic"], "conditions are values; what they say is decided elsewhere"),
     (
         "gatewayapi",
-        &["api", "names", "config", "diagnostic", "values", "ir", "resources", "status", "reading", "strategic_merge"],
+        &["api", "names", "config", "diagnostic", "values", "ir", "resources", "status", "reading", "merge"],
         "translation ends at the IR: it never sees Envoy",
     ),
     (
         "xds",
-        &["ir", "names", "config", "diagnostic", "api", "json_operations", "values", "extension_server", "proto"],
+        &["ir", "names", "config", "diagnostic", "api", "merge", "values", "extension_server", "proto"],
         "xDS is made from the IR alone, never from objects or decisions",
     ),
     (
         "infra",
-        &["ir", "names", "config", "api", "diagnostic", "json_operations", "strategic_merge", "xds", "reading"],
+        &["ir", "names", "config", "api", "diagnostic", "merge", "xds", "reading"],
         "infrastructure is made from the InfraIR alone; of xDS it knows how Envoy's messages are written as JSON",
     ),
     (
@@ -89,7 +88,7 @@ const SHARED: &[(&str, &[&str], &str)] = &[
             "xds",
             "infra",
             "pipeline",
-            "json_operations",
+            "merge",
             "similar",
             "schema",
             "redaction",

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::{Patch, flow, steps};
 use crate::explain::subject::Subject;
 use crate::ir::patch::{JsonPatchOp, JsonPatchOperation};
-use crate::json_operations;
+use crate::merge;
 use crate::resources::decode::documents;
 
 /// Applies `patch` to its object in `text`; `None` if the text doesn't contain the object. With duplicates the last one
@@ -34,7 +34,7 @@ pub fn patched(text: &str, patch: &Patch) -> Result<Option<String>, String> {
         changed = one(&changed, &steps, operation).ok_or("its YAML is written in a way that can't be changed here")?;
     }
     let object = value.pointer_mut(&place).ok_or("the object isn't where it was")?;
-    json_operations::apply(object, &patch.operations, "").map_err(|fault| fault.message)?;
+    merge::patch::apply(object, &patch.operations, "").map_err(|fault| fault.message)?;
     if read(&changed).as_ref() != Some(&value) {
         return Err("its YAML is written in a way that can't be changed here".to_owned());
     }

@@ -5,8 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use serde_json::Value;
-
 use crate::api::envoy_proxy::access_log::{ProxyAccessLog, ProxyAccessLogFormatType, ProxyAccessLogSinkType};
 use crate::api::envoy_proxy::filter_order::FilterPosition;
 use crate::api::envoy_proxy::kubernetes_infra::{KubernetesPatchSpec, KubernetesServiceSpec, MergeType, ServiceType};
@@ -18,7 +16,7 @@ use crate::config::Config;
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::gatewayapi::tls_parameters;
 use crate::reading::read;
-use crate::strategic_merge;
+use crate::merge::{self, strategic};
 use crate::values::{AddressRange, RegularExpression, address_range};
 
 /// The condition reason for a class, Gateway or EnvoyProxy whose parameters can't be used.
@@ -95,22 +93,13 @@ fn merge(
     how: Option<MergeType>,
 ) -> Result<Option<Arc<EnvoyProxy>>, Diagnostic> {
     let (Some(base), Some(over)) = (base, over) else { return Ok(over.or(base).cloned()) };
-    let is_strategic = match how {
-        None | Some(MergeType::Replace) => return Ok(Some(Arc::clone(over))),
-        Some(MergeType::StrategicMerge) => true,
-        Some(MergeType::JsonMerge) => false,
-    };
+    let Some(how) = how.filter(|how| *how != MergeType::Replace) else { return Ok(Some(Arc::clone(over))) };
     let unusable = |error: &dyn std::fmt::Display| {
         invalid(FieldPath::field("mergeType"), format!("the merged EnvoyProxy can't be used: {error}")).within("spec")
     };
     let written = |proxy: &EnvoyProxy| serde_json::to_value(proxy).map_err(|error| unusable(&error));
     let (mut merged, over) = (written(base)?, written(over)?);
-    match (&mut merged, &over) {
-        (Value::Object(fields), Value::Object(over)) if is_strategic => {
-            strategic_merge::merge(fields, over, &strategic_merge::ENVOY_PROXY).map_err(|fault| unusable(&fault))?;
-        }
-        _ => json_patch::merge(&mut merged, &over),
-    }
+    merge::merge(&mut merged, &over, how, &strategic::ENVOY_PROXY).map_err(|fault| unusable(&fault))?;
     read(&merged).map(|proxy| Some(Arc::new(proxy))).map_err(|misfit| unusable(&misfit))
 }
 

@@ -6,7 +6,6 @@ use super::{merge, to_yaml};
 use crate::api::envoy_proxy::bootstrap::{BootstrapType, ProxyBootstrap};
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::ir::patch::JsonPatchOperation;
-use crate::json_operations;
 
 /// The reason of every fault found here.
 const INVALID: &str = "Invalid";
@@ -45,7 +44,7 @@ fn changed(mut document: Value, said: &ProxyBootstrap) -> Result<String, Vec<Dia
         }
         BootstrapType::JsonPatch => {
             let operations: Vec<JsonPatchOperation> = json_patches.iter().map(Into::into).collect();
-            json_operations::apply(&mut document, &operations, "jsonPatches").map_err(|fault| vec![fault])?;
+            crate::merge::patch::apply(&mut document, &operations, "jsonPatches").map_err(|fault| vec![fault])?;
             Ok(to_yaml(&document))
         }
     }

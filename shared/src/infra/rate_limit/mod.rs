@@ -27,7 +27,7 @@ use crate::infra::fleet::INVALID;
 use crate::infra::object::{InfraKind, InfraObject};
 use crate::infra::patch::{Patch, finished};
 use crate::infra::settings::Settings;
-use crate::strategic_merge::{AUTOSCALER, DISRUPTION_BUDGET, Shape, WORKLOAD};
+use crate::merge::strategic::{AUTOSCALER, DISRUPTION_BUDGET, Shape, WORKLOAD};
 
 /// The name of the service, and its xDS node ID.
 pub const NAME: &str = "envoy-ratelimit";

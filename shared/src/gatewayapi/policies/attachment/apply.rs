@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
+use crate::api::envoy_proxy::kubernetes_infra::MergeType;
 use crate::api::written::{Written, WrittenKind};
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::gatewayapi::engine::view::View;
@@ -14,7 +15,7 @@ use crate::gatewayapi::policies::backend_traffic;
 use crate::gatewayapi::policies::enforcement::{Closing, Covered, closings};
 use crate::gatewayapi::policies::extension::{self, Extensions};
 use crate::gatewayapi::policies::security::{self, Guards};
-use crate::strategic_merge;
+use crate::merge::{self, strategic};
 
 /// Translates a policy, merged with `above` if given.
 pub(super) fn apply(view: &View<'_>, place: Place<'_>, policy: &Written, above: Option<&Written>) -> Applied {
@@ -80,12 +81,8 @@ fn unmerged(policy: &Written, above: Option<&Written>, wrong: &str) -> Applied {
 /// Merges a policy's spec over its parent policy's spec, according to its `mergeType`.
 pub(crate) fn merge(above: &Value, own: &Value) -> Result<Value, String> {
     let mut merged = above.clone();
-    let strategic = own.get("mergeType").and_then(Value::as_str) == Some("StrategicMerge");
-    match (&mut merged, own) {
-        (Value::Object(fields), Value::Object(own)) if strategic => {
-            strategic_merge::merge(fields, own, &strategic_merge::POLICY)?;
-        }
-        _ => json_patch::merge(&mut merged, own),
-    }
+    let is_strategic = own.get("mergeType").and_then(Value::as_str) == Some(MergeType::StrategicMerge.as_str());
+    let how = if is_strategic { MergeType::StrategicMerge } else { MergeType::JsonMerge };
+    merge::merge(&mut merged, own, how, &strategic::POLICY)?;
     Ok(merged)
 }

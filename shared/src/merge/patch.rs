@@ -3,8 +3,6 @@
 //! As in Envoy Gateway, an operation with a JSON path is applied at every location the path selects, and `add` creates
 //! missing parent objects and lists.
 
-mod limits;
-
 use std::borrow::Cow;
 use std::sync::OnceLock;
 
@@ -13,7 +11,7 @@ use regex::Regex;
 use serde_json::{Map, Value};
 use serde_json_path::JsonPath;
 
-pub use self::limits::Allowance;
+pub use super::limits::Allowance;
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::ir::patch::{JsonPatchOp, JsonPatchOperation};
 
@@ -83,7 +81,7 @@ fn places(document: &Value, operation: &JsonPatchOperation) -> Result<Vec<String
         return Err(fault("`$` is the whole document; say which part of it is meant".to_owned()));
     }
     let rooted = standard(&rooted);
-    limits::check_path(&rooted).map_err(fault)?;
+    super::limits::check_path(&rooted).map_err(fault)?;
     let path = JsonPath::parse(&rooted).map_err(|error| fault(format!("{said:?} is no JSON path: {error}")))?;
     let found = path.query_located(document);
     let found: Vec<String> = found.locations().map(|place| place.to_json_pointer()).collect();

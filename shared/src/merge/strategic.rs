@@ -102,7 +102,7 @@ impl Shape {
 ///
 /// # Errors
 /// A message, when a directive is unknown or an item lacks its merge key.
-pub fn merge(object: &mut Map<String, Value>, patch: &Map<String, Value>, shape: &Shape) -> Result<(), String> {
+pub(super) fn merge(object: &mut Map<String, Value>, patch: &Map<String, Value>, shape: &Shape) -> Result<(), String> {
     match patch.get(DIRECTIVE).map(Value::as_str) {
         None | Some(Some("merge")) => {}
         Some(Some("replace")) => {
