@@ -21,11 +21,11 @@ use crate::api;
 use crate::api::explain_service::ExplainService;
 use crate::api::preview::Previews;
 use crate::cluster::{Cluster, ClusterSettings, Feed};
-use crate::evidence::Witnesses;
+use crate::evidence::EvidenceSources;
 use crate::evidence::peers::Peers;
 use crate::evidence::pods::Pods;
 use crate::evidence::rate_limits::RateLimits;
-use crate::evidence::written::Authors;
+use crate::evidence::written::WriteTimeSource;
 use crate::extension_servers;
 use crate::externals;
 use crate::infra::host::plan::{XDS_SOCKET, plan};
@@ -42,7 +42,7 @@ use crate::provider::{self, Loaded};
 use crate::rate_limit::RateLimitSettings;
 use crate::rate_limit::start::start as start_rate_limit;
 use crate::translation::journal::Journal;
-use crate::translation::memory::RefusalMemory;
+use crate::translation::memory::QuarantineStore;
 use crate::translation::{self, Latest, Questions, Readers, Refusals, Translated, accusation};
 use crate::xds::authentication::{self, Authentication};
 use crate::xds::cache::SnapshotCache;
@@ -195,9 +195,8 @@ impl Agent {
                 .with_rate_limits(rate_limits),
             journal,
             previews: Previews::new(Arc::clone(&config), readers.cache.clone(), client.clone()),
-            authors: cluster.as_ref().map_or(Authors::Files, |Cluster { client, seen, .. }| Authors::Cluster {
-                client: client.clone(),
-                seen: seen.clone(),
+            authors: cluster.as_ref().map_or(WriteTimeSource::Files, |Cluster { client, seen, .. }| {
+                WriteTimeSource::Cluster { client: client.clone(), seen: seen.clone() }
             }),
             extensions: config.extension_kinds().into(),
             access: match (&client, &settings.certificates) {
@@ -381,8 +380,8 @@ fn witnesses(
     ledger: &Ledger,
     host: Option<&Host>,
     peers: Option<Peers>,
-) -> Witnesses {
-    let witnesses = Witnesses::new(snapshots.clone(), ledger.clone(), host.map(Host::status));
+) -> EvidenceSources {
+    let witnesses = EvidenceSources::new(snapshots.clone(), ledger.clone(), host.map(Host::status));
     let (Some(Cluster { client, live, .. }), Some(ours)) = (cluster, &settings.cluster) else { return witnesses };
     let Config { gateway_namespace_mode, controller_namespace, .. } = &settings.translation;
     let namespace = (!gateway_namespace_mode).then(|| controller_namespace.clone());
@@ -448,13 +447,13 @@ fn start_provider(
 }
 
 /// Where objects that proxies rejected are persisted for the next agent.
-fn refusal_memory(settings: &Settings, cluster: Option<&Cluster>) -> RefusalMemory {
+fn refusal_memory(settings: &Settings, cluster: Option<&Cluster>) -> QuarantineStore {
     match (&settings.cluster, cluster, &settings.host) {
         (Some(settings), Some(Cluster { client, .. }), _) => {
-            RefusalMemory::Cluster(client.clone(), settings.controller_namespace.clone())
+            QuarantineStore::Cluster(client.clone(), settings.controller_namespace.clone())
         }
-        (_, _, Some(host)) => RefusalMemory::Folder(host.state_dir.clone()),
-        _ => RefusalMemory::Nowhere,
+        (_, _, Some(host)) => QuarantineStore::Folder(host.state_dir.clone()),
+        _ => QuarantineStore::Nowhere,
     }
 }
 

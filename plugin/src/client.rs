@@ -47,7 +47,7 @@ const IMPATIENCE: Duration = Duration::from_millis(300);
 #[derive(Debug)]
 pub struct Live<'a> {
     asked: &'a Agent,
-    way: Way,
+    way: AgentLocation,
     namespace: String,
     /// The archive that is queried instead of an agent.
     recorded: Option<Box<Recorded>>,
@@ -55,7 +55,7 @@ pub struct Live<'a> {
 
 /// How an agent is reached.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Way {
+pub enum AgentLocation {
     /// Directly, at this address.
     Address(String),
     /// On this host, where the current user runs it.
@@ -100,15 +100,15 @@ impl<'a> Live<'a> {
             let namespace = recorded.about.namespace.clone();
             return Ok(Self {
                 asked,
-                way: Way::Recorded(path.display().to_string()),
+                way: AgentLocation::Recorded(path.display().to_string()),
                 namespace,
                 recorded: Some(recorded),
             });
         }
         let way = way(asked, cluster::is_configured(&asked.connection));
         let namespace = match &way {
-            Way::Address(_) | Way::Local | Way::Recorded(_) => "default".to_owned(),
-            Way::Cluster { namespace: _ } => {
+            AgentLocation::Address(_) | AgentLocation::Local | AgentLocation::Recorded(_) => "default".to_owned(),
+            AgentLocation::Cluster { namespace: _ } => {
                 cluster::block_on(async { Ok(Cluster::connect(&asked.connection).await?.namespace) })?
             }
         };
@@ -129,7 +129,7 @@ impl<'a> Live<'a> {
 
     /// How it is reached.
     #[must_use]
-    pub const fn way(&self) -> &Way {
+    pub const fn way(&self) -> &AgentLocation {
         &self.way
     }
 
@@ -330,14 +330,14 @@ impl<'a> Live<'a> {
     /// When the agent is unreachable.
     pub async fn channel(&self) -> Result<(Channel, MetadataMap), Failure> {
         Ok(match &self.way {
-            Way::Address(address) => (at(std::slice::from_ref(address)).await?, MetadataMap::new()),
-            Way::Local => (at(&local(std::env::home_dir().as_deref())).await?, MetadataMap::new()),
-            Way::Cluster { namespace } => {
+            AgentLocation::Address(address) => (at(std::slice::from_ref(address)).await?, MetadataMap::new()),
+            AgentLocation::Local => (at(&local(std::env::home_dir().as_deref())).await?, MetadataMap::new()),
+            AgentLocation::Cluster { namespace } => {
                 let cluster = Cluster::connect(&self.asked.connection).await?;
                 let (tunnel, identity) = reach::open(&cluster, namespace).await?;
                 (inside(tunnel).await?, identity)
             }
-            Way::Recorded(name) => {
+            AgentLocation::Recorded(name) => {
                 return Err(Failure::new(Exit::Usage, format!("{name} can't tell that: only a running agent can"))
                     .hint("leave out --from"));
             }
@@ -358,7 +358,7 @@ pub(crate) fn target(kind: Kind, namespace: &str, name: Option<&str>) -> Target 
     Target { kind: kind.to_owned(), namespace: namespace.to_owned(), name: name.map(str::to_owned) }
 }
 
-impl std::fmt::Display for Way {
+impl std::fmt::Display for AgentLocation {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Address(address) => write!(f, "the agent at {address}"),
@@ -370,13 +370,13 @@ impl std::fmt::Display for Way {
 }
 
 /// Selects the agent: the one at the given address, else the cluster's, else the one on this host.
-fn way(asked: &Agent, cluster_is_configured: bool) -> Way {
+fn way(asked: &Agent, cluster_is_configured: bool) -> AgentLocation {
     let Agent { agent, from: _, control_plane_namespace, connection: _ } = asked;
     match agent {
-        Some(address) if address == LOCAL_AGENT => Way::Local,
-        Some(address) => Way::Address(address.clone()),
-        None if cluster_is_configured => Way::Cluster { namespace: control_plane_namespace.clone() },
-        None => Way::Local,
+        Some(address) if address == LOCAL_AGENT => AgentLocation::Local,
+        Some(address) => AgentLocation::Address(address.clone()),
+        None if cluster_is_configured => AgentLocation::Cluster { namespace: control_plane_namespace.clone() },
+        None => AgentLocation::Local,
     }
 }
 
@@ -432,7 +432,7 @@ async fn inside(tunnel: reach::Tunnel) -> Result<Channel, Failure> {
 }
 
 /// Turns an error status from the agent into a failure with hints.
-fn refused(way: &Way, status: &Status) -> Failure {
+fn refused(way: &AgentLocation, status: &Status) -> Failure {
     let message = status.message();
     match status.code() {
         Code::InvalidArgument => Failure::new(Exit::Usage, message),
@@ -474,10 +474,10 @@ mod tests {
             control_plane_namespace: "eg".to_owned(),
             ..Agent::default()
         };
-        let there = Way::Address("10.0.0.1:1".to_owned());
+        let there = AgentLocation::Address("10.0.0.1:1".to_owned());
         assert_eq!(way(&asked(Some("10.0.0.1:1")), true), there);
-        assert_eq!(way(&asked(None), true), Way::Cluster { namespace: "eg".to_owned() });
-        assert_eq!(way(&asked(None), false), Way::Local);
-        assert_eq!(way(&asked(Some("local")), true), Way::Local);
+        assert_eq!(way(&asked(None), true), AgentLocation::Cluster { namespace: "eg".to_owned() });
+        assert_eq!(way(&asked(None), false), AgentLocation::Local);
+        assert_eq!(way(&asked(Some("local")), true), AgentLocation::Local);
     }
 }

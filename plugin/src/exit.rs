@@ -54,7 +54,7 @@ pub enum Failure {
         hints: Vec<String>,
     },
     /// The output was closed (broken pipe), so nothing more is printed.
-    ReaderGone,
+    BrokenPipe,
 }
 
 impl Failure {
@@ -78,7 +78,7 @@ impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Told { message, .. } => f.write_str(message),
-            Self::ReaderGone => f.write_str("the reader of the output has gone"),
+            Self::BrokenPipe => f.write_str("the reader of the output has gone"),
         }
     }
 }
@@ -87,7 +87,7 @@ impl fmt::Display for Failure {
 impl From<std::io::Error> for Failure {
     fn from(error: std::io::Error) -> Self {
         if error.kind() == std::io::ErrorKind::BrokenPipe {
-            Self::ReaderGone
+            Self::BrokenPipe
         } else {
             Self::new(Exit::Undetermined, format!("the output could not be written: {error}"))
         }

@@ -42,7 +42,7 @@ const FORM_LIMIT: usize = 64 << 10;
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 /// A reverse proxy from one browser to one agent.
-pub struct Gate<'a> {
+pub struct DashboardProxy<'a> {
     live: &'a Live<'a>,
     listener: TcpListener,
     port: u16,
@@ -54,7 +54,7 @@ pub struct Gate<'a> {
     agent: Mutex<Option<(Channel, HeaderMap)>>,
 }
 
-impl<'a> Gate<'a> {
+impl<'a> DashboardProxy<'a> {
     /// Starts listening on `port`, or on any free port for 0, to proxy to `live`.
     ///
     /// # Errors
@@ -140,7 +140,7 @@ impl<'a> Gate<'a> {
         match self.ask(&head, &form.to_bytes()).await {
             Ok(answer) => answer,
             Err(Failure::Told { message, .. }) => told(StatusCode::BAD_GATEWAY, &message),
-            Err(Failure::ReaderGone) => told(StatusCode::BAD_GATEWAY, "The agent can't be asked."),
+            Err(Failure::BrokenPipe) => told(StatusCode::BAD_GATEWAY, "The agent can't be asked."),
         }
     }
 

@@ -48,7 +48,7 @@ pub fn run(
     notes.iter().for_each(|note| printer.warning(note));
     match commands::dispatch(cli, program, &mut input::Reader::new(stdin), &mut printer) {
         Ok(exit) => exit,
-        Err(Failure::ReaderGone) => Exit::Fine,
+        Err(Failure::BrokenPipe) => Exit::Fine,
         Err(Failure::Told { exit, message, hints }) => {
             printer.error(&message, &hints);
             exit

@@ -104,7 +104,7 @@ struct Extensions {
     is_settled: bool,
     /// The requests for the table being served; `None` before the first table.
     served: Option<Questions>,
-    judged: xds::Judged,
+    judged: xds::ValidationCache,
     answers: Arc<Answers>,
 }
 
@@ -168,7 +168,7 @@ impl FleetCache {
         extensions.answers = Arc::clone(answers);
         let translated = draft.finish(options, answers, &mut extensions.judged);
         let xds::Translated { table, problems, patched, heard } = translated;
-        let xds::Heard { mut questions, open, faults, problems: _ } = heard;
+        let xds::HookResults { mut questions, open, faults, problems: _ } = heard;
         extensions.is_settled = open.is_empty();
         if open.is_empty() && !faults.is_empty() {
             snapshot.held_back = Some(HeldBack { faults });

@@ -22,7 +22,7 @@ pub enum Step {
 
 /// A deserialization error.
 #[derive(Debug)]
-pub struct Misfit(Box<Inner>);
+pub struct ReadError(Box<Inner>);
 
 #[derive(Debug)]
 struct Inner {
@@ -31,7 +31,7 @@ struct Inner {
     steps: Option<Vec<Step>>,
 }
 
-impl Misfit {
+impl ReadError {
     /// serde's error message.
     #[must_use]
     pub fn message(&self) -> &str {
@@ -57,7 +57,7 @@ impl Misfit {
     }
 }
 
-impl fmt::Display for Misfit {
+impl fmt::Display for ReadError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.steps() {
             [] => f.write_str(self.message()),
@@ -66,9 +66,9 @@ impl fmt::Display for Misfit {
     }
 }
 
-impl std::error::Error for Misfit {}
+impl std::error::Error for ReadError {}
 
-impl serde::de::Error for Misfit {
+impl serde::de::Error for ReadError {
     #[cold]
     fn custom<T: fmt::Display>(message: T) -> Self {
         Self(Box::new(Inner { message: message.to_string(), steps: None }))
@@ -97,12 +97,12 @@ pub fn path(steps: &[Step]) -> String {
 ///
 /// # Errors
 /// When a field is missing or has a value that doesn't fit its type.
-pub fn read<T: DeserializeOwned>(value: &Value) -> Result<T, Misfit> {
+pub fn read<T: DeserializeOwned>(value: &Value) -> Result<T, ReadError> {
     T::deserialize(Tree { value, place: Place::Root, unknown: None })
 }
 
 /// Deserializes a `T`, and also returns the paths of unknown fields.
-pub(crate) fn read_noting<T: DeserializeOwned>(value: &Value) -> (Result<T, Misfit>, Vec<Vec<Step>>) {
+pub(crate) fn read_noting<T: DeserializeOwned>(value: &Value) -> (Result<T, ReadError>, Vec<Vec<Step>>) {
     let unknown = RefCell::default();
     let result = T::deserialize(Tree { value, place: Place::Root, unknown: Some(&unknown) });
     (result, unknown.into_inner())
@@ -119,9 +119,9 @@ pub(crate) fn field_names<T: DeserializeOwned>() -> &'static [&'static str] {
 struct FieldNames<'n>(&'n mut &'static [&'static str]);
 
 impl<'de> Deserializer<'de> for FieldNames<'_> {
-    type Error = Misfit;
+    type Error = ReadError;
 
-    fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Misfit> {
+    fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, ReadError> {
         Err(serde::de::Error::custom(""))
     }
 
@@ -130,7 +130,7 @@ impl<'de> Deserializer<'de> for FieldNames<'_> {
         _: &'static str,
         fields: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, Misfit> {
+    ) -> Result<V::Value, ReadError> {
         *self.0 = fields;
         self.deserialize_any(visitor)
     }
@@ -175,7 +175,7 @@ struct Tree<'de, 'p> {
 
 impl Tree<'_, '_> {
     #[cold]
-    fn unfit(self, expected: &dyn Expected) -> Misfit {
+    fn unfit(self, expected: &dyn Expected) -> ReadError {
         let found = match self.value {
             Value::Null => Unexpected::Unit,
             Value::Bool(truth) => Unexpected::Bool(*truth),
@@ -194,9 +194,9 @@ impl Tree<'_, '_> {
 
 /// Typed methods call only the matching visitor method, so that the others aren't instantiated for every type.
 impl<'de> Deserializer<'de> for Tree<'de, '_> {
-    type Error = Misfit;
+    type Error = ReadError;
 
-    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         let Self { value, place, unknown } = self;
         match value {
             Value::Null => visitor.visit_unit(),
@@ -212,11 +212,11 @@ impl<'de> Deserializer<'de> for Tree<'de, '_> {
         }
     }
 
-    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         if self.value.is_null() { visitor.visit_none() } else { visitor.visit_some(self) }
     }
 
-    fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value, Misfit> {
+    fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value, ReadError> {
         visitor.visit_newtype_struct(self)
     }
 
@@ -225,7 +225,7 @@ impl<'de> Deserializer<'de> for Tree<'de, '_> {
         _: &'static str,
         _: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, Misfit> {
+    ) -> Result<V::Value, ReadError> {
         match self.value {
             Value::String(text) => visitor.visit_enum(BorrowedStrDeserializer::new(text)),
             Value::Object(fields) => {
@@ -235,32 +235,32 @@ impl<'de> Deserializer<'de> for Tree<'de, '_> {
         }
     }
 
-    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
+    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         if let Some(unknown) = self.unknown {
             unknown.borrow_mut().push(self.place.steps());
         }
         visitor.visit_unit()
     }
 
-    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
+    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         match self.value {
             Value::String(text) => visitor.visit_borrowed_str(text),
             _ => Err(self.unfit(&visitor)),
         }
     }
 
-    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
+    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         self.deserialize_str(visitor)
     }
 
-    fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
+    fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         match self.value {
             Value::Bool(truth) => visitor.visit_bool(*truth),
             _ => Err(self.unfit(&visitor)),
         }
     }
 
-    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
+    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         let Self { value, place, unknown } = self;
         match value {
             Value::Array(items) => visitor.visit_seq(Items { items: items.iter(), next: 0, place: &place, unknown }),
@@ -270,7 +270,7 @@ impl<'de> Deserializer<'de> for Tree<'de, '_> {
         }
     }
 
-    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
+    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         match self.value {
             Value::Object(fields) => visitor.visit_map(Fields::of(fields, &self.place, self.unknown)),
             _ => Err(self.unfit(&visitor)),
@@ -282,7 +282,7 @@ impl<'de> Deserializer<'de> for Tree<'de, '_> {
         _: &'static str,
         _: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, Misfit> {
+    ) -> Result<V::Value, ReadError> {
         self.deserialize_map(visitor)
     }
 
@@ -300,9 +300,9 @@ struct Items<'de, 'p> {
 }
 
 impl<'de> SeqAccess<'de> for Items<'de, '_> {
-    type Error = Misfit;
+    type Error = ReadError;
 
-    fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Misfit> {
+    fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, ReadError> {
         let Some(value) = self.items.next() else { return Ok(None) };
         let place = Place::Item(self.place, self.next);
         self.next += 1;
@@ -330,16 +330,16 @@ impl<'de, 'p> Fields<'de, 'p> {
 }
 
 impl<'de> MapAccess<'de> for Fields<'de, '_> {
-    type Error = Misfit;
+    type Error = ReadError;
 
-    fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Misfit> {
+    fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, ReadError> {
         let Some((name, value)) = self.fields.next() else { return Ok(None) };
         self.field = Some((name, value));
         let key = seed.deserialize(BorrowedStrDeserializer::new(name));
-        key.map(Some).map_err(|misfit: Misfit| misfit.at(Place::Field(self.place, name)))
+        key.map(Some).map_err(|misfit: ReadError| misfit.at(Place::Field(self.place, name)))
     }
 
-    fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Misfit> {
+    fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, ReadError> {
         let (name, value) = self.field.take().unwrap_or(("", &Value::Null));
         let place = Place::Field(self.place, name);
         seed.deserialize(Tree { value, place, unknown: self.unknown }).map_err(|misfit| misfit.at(place))

@@ -24,7 +24,7 @@ use gateway_shared::ir::tls::TlsConfig;
 use gateway_shared::ir::xds::Xds;
 use gateway_shared::xds::message::encode;
 use gateway_shared::xds::table::ResourceType;
-use gateway_shared::xds::{self, Cache, Judged, Options, Translated};
+use gateway_shared::xds::{self, Cache, Options, Translated, ValidationCache};
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::test_runner::{Config, TestRunner};
 use prost::Message as _;
@@ -308,7 +308,7 @@ fn apply(ir: &mut Xds, step: &Step) {
 /// What becomes of `ir` where nobody is asked about it.
 fn translate(ir: &Xds, options: &Options, cache: &mut Cache) -> Result<Translated, Vec<Diagnostic>> {
     let draft = xds::translate(&Arc::new(ir.clone()), options, cache)?;
-    Ok(draft.finish(options, &Answers::new(), &mut Judged::default()))
+    Ok(draft.finish(options, &Answers::new(), &mut ValidationCache::default()))
 }
 
 /// Every resource as text, for a readable failure.

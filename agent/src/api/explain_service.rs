@@ -38,8 +38,8 @@ use tonic::{Request, Response, Status};
 use crate::access::rights::Right;
 use crate::access::{Access, Visitor, listing, naming, running, tracing};
 use crate::api::preview::Previews;
-use crate::evidence::Witnesses;
-use crate::evidence::written::Authors;
+use crate::evidence::EvidenceSources;
+use crate::evidence::written::WriteTimeSource;
 use crate::provider::{Identity, Loaded};
 use crate::translation::journal::Journal;
 use crate::translation::{Latest, Translated};
@@ -63,11 +63,11 @@ pub struct ExplainService {
     /// The last translation.
     pub latest: Latest,
     /// The sources of live evidence about it.
-    pub witnesses: Witnesses,
+    pub witnesses: EvidenceSources,
     /// When the agent saw and processed each change.
     pub journal: Journal,
     /// Looks up when objects were written.
-    pub authors: Authors,
+    pub authors: WriteTimeSource,
     /// Previews the effect of manifests.
     pub previews: Previews,
     /// The extension server kinds.

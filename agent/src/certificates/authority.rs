@@ -102,7 +102,7 @@ impl std::fmt::Debug for Pair {
 
 /// A new CA and the certificates it signed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fresh {
+pub struct GeneratedCertificates {
     /// The CA certificate, in PEM.
     pub authority: String,
     /// The certificate of the control plane.
@@ -113,7 +113,7 @@ pub struct Fresh {
     pub rate_limit: Pair,
 }
 
-impl Fresh {
+impl GeneratedCertificates {
     /// Generates the CA and all certificates, valid from `now`.
     ///
     /// # Errors

@@ -55,7 +55,7 @@ mod tests {
     use std::time::SystemTime;
 
     use super::*;
-    use crate::certificates::authority::{Fresh, Place};
+    use crate::certificates::authority::{GeneratedCertificates, Place};
     use crate::certificates::plan::plan;
 
     #[test]
@@ -64,7 +64,7 @@ mod tests {
         let folder = Folder { path: directory.path().join("certs") };
         assert_eq!(folder.read(), Existing::default());
         let place = Place { namespace: "eg".into(), dns_domain: "cluster.local".into(), local: true };
-        let fresh = Fresh::make(&place, SystemTime::now()).unwrap();
+        let fresh = GeneratedCertificates::make(&place, SystemTime::now()).unwrap();
         let plan = plan(&folder.read(), &fresh, false, SystemTime::now());
         for (holder, material) in &plan.steps[0].writes {
             folder.write(*holder, material).unwrap();

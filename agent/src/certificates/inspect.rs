@@ -18,7 +18,7 @@ pub const NEAR: Duration = Duration::from_hours(24 * 30);
 
 /// A certificate that can be used.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sound {
+pub struct ValidCertificate {
     /// The CAs in its `ca.crt` that signed it, in PEM.
     pub issuers: Vec<String>,
     /// When it expires.
@@ -29,7 +29,7 @@ pub struct Sound {
 ///
 /// # Errors
 /// Why they can't be used.
-pub fn inspect(material: &Material, holder: Holder, now: SystemTime) -> Result<Sound, String> {
+pub fn inspect(material: &Material, holder: Holder, now: SystemTime) -> Result<ValidCertificate, String> {
     let Material { certificate, key, authorities } = material;
     let chain = certificates(certificate).map_err(|why| format!("tls.crt: {why}"))?;
     let Some((leaf, between)) = chain.split_first() else { return Err("tls.crt: it is empty".to_owned()) };
@@ -50,7 +50,7 @@ pub fn inspect(material: &Material, holder: Holder, now: SystemTime) -> Result<S
     if issuers.is_empty() {
         return Err("tls.crt is signed by none of the authorities in ca.crt".to_owned());
     }
-    Ok(Sound { issuers, ends })
+    Ok(ValidCertificate { issuers, ends })
 }
 
 /// The whole days between two times, as text such as "3 days".

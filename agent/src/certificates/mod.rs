@@ -15,7 +15,7 @@ use std::time::SystemTime;
 
 use anyhow::{Context as _, ensure};
 
-use self::authority::{Fresh, Holder, Place};
+use self::authority::{GeneratedCertificates, Holder, Place};
 use self::folder::Folder;
 use self::plan::{Existing, Finding, Plan, State, Step};
 use self::secrets::{Cluster, Webhook};
@@ -51,7 +51,7 @@ pub async fn run(asked: &Certgen, surroundings: &Surroundings) -> anyhow::Result
     };
     let now = SystemTime::now();
     let Plan { steps, make_oidc, findings } =
-        plan::plan(&store.read().await?, &Fresh::make(&place, now)?, *overwrite, now);
+        plan::plan(&store.read().await?, &GeneratedCertificates::make(&place, now)?, *overwrite, now);
     for Finding { holder, state, text } in &findings {
         let sign = if *state == State::Good { "·" } else { "‼" };
         say(&format!("{sign} {}: {text}", store.name(*holder)));

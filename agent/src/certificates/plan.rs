@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 use std::time::SystemTime;
 
-use super::authority::{Fresh, Holder, Pair};
-use super::inspect::{NEAR, Sound, days, inspect};
+use super::authority::{GeneratedCertificates, Holder, Pair};
+use super::inspect::{NEAR, ValidCertificate, days, inspect};
 use crate::tls::material::Material;
 
 /// The certificates and secret that already exist.
@@ -64,8 +64,8 @@ pub enum State {
 
 /// Plans the writes. With `overwrite`, valid certificates are replaced too.
 #[must_use]
-pub fn plan(existing: &Existing, fresh: &Fresh, overwrite: bool, now: SystemTime) -> Plan {
-    let mut sound: BTreeMap<Holder, Sound> = BTreeMap::new();
+pub fn plan(existing: &Existing, fresh: &GeneratedCertificates, overwrite: bool, now: SystemTime) -> Plan {
+    let mut sound: BTreeMap<Holder, ValidCertificate> = BTreeMap::new();
     let mut create = Vec::new();
     let mut findings = Vec::new();
     for holder in Holder::ALL {
@@ -90,7 +90,7 @@ pub fn plan(existing: &Existing, fresh: &Fresh, overwrite: bool, now: SystemTime
     Plan { steps, make_oidc: !existing.oidc, findings }
 }
 
-fn verdict(holder: Holder, found: &Sound, overwrite: bool, now: SystemTime) -> Finding {
+fn verdict(holder: Holder, found: &ValidCertificate, overwrite: bool, now: SystemTime) -> Finding {
     let rest = days(found.ends, now);
     let near = found.ends <= now + NEAR;
     let text = match (overwrite, near) {
@@ -103,8 +103,8 @@ fn verdict(holder: Holder, found: &Sound, overwrite: bool, now: SystemTime) -> F
 
 fn steps(
     existing: &Existing,
-    fresh: &Fresh,
-    sound: &BTreeMap<Holder, Sound>,
+    fresh: &GeneratedCertificates,
+    sound: &BTreeMap<Holder, ValidCertificate>,
     create: &[Holder],
     overwrite: bool,
 ) -> Vec<Step> {
@@ -131,7 +131,7 @@ fn steps(
 }
 
 /// A bundle of the new CA and the CAs that signed the certificates in use.
-fn bundle(fresh: &Fresh, sound: &BTreeMap<Holder, Sound>) -> String {
+fn bundle(fresh: &GeneratedCertificates, sound: &BTreeMap<Holder, ValidCertificate>) -> String {
     let mut authorities = vec![fresh.authority.as_str()];
     for issuer in sound.values().flat_map(|sound| &sound.issuers) {
         if !authorities.contains(&issuer.as_str()) {
@@ -141,7 +141,7 @@ fn bundle(fresh: &Fresh, sound: &BTreeMap<Holder, Sound>) -> String {
     authorities.concat()
 }
 
-fn signed_by(fresh: &Fresh, holder: Holder, authorities: &str) -> Material {
+fn signed_by(fresh: &GeneratedCertificates, holder: Holder, authorities: &str) -> Material {
     let Pair { certificate, key } = fresh.pair(holder);
     Material {
         certificate: certificate.clone().into_bytes(),
@@ -163,10 +163,10 @@ mod tests {
         SystemTime::UNIX_EPOCH + Duration::from_secs(now.as_secs())
     }
 
-    fn fresh(now: SystemTime) -> Fresh {
+    fn fresh(now: SystemTime) -> GeneratedCertificates {
         let place =
             Place { namespace: "envoy-gateway-system".into(), dns_domain: "cluster.local".into(), local: false };
-        Fresh::make(&place, now).unwrap()
+        GeneratedCertificates::make(&place, now).unwrap()
     }
 
     fn apply(existing: &mut Existing, step: &Step) {

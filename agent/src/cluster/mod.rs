@@ -24,7 +24,7 @@ use crate::infra::kube::Reconciler;
 use crate::leader::{self, Election};
 use crate::metrics::Metrics;
 use crate::program::tasks::Tasks;
-use crate::provider::kube::{Seen, WatchSettings};
+use crate::provider::kube::{StatusCache, WatchSettings};
 use crate::status_writer::StatusWriter;
 use crate::translation::Latest;
 use crate::xds::ledger::Ledger;
@@ -66,7 +66,7 @@ pub struct Cluster {
     /// The observed state of running fleets; `None` until all kinds of their objects have been listed once.
     pub live: watch::Receiver<Option<Arc<LiveFleets>>>,
     /// What the watches record about objects, besides the input of translation.
-    pub seen: Seen,
+    pub seen: StatusCache,
 }
 
 /// The inputs of the components that act on the latest translation.
@@ -124,7 +124,7 @@ impl ClusterSettings {
             metrics: metrics.clone(),
         };
         let live = reconciler.start(tasks, stop.clone());
-        let seen = Seen::default();
+        let seen = StatusCache::default();
         let writer = StatusWriter {
             client: client.clone(),
             leads: leads.clone(),

@@ -16,14 +16,14 @@ use crate::access::Visitor;
 use crate::api::explain_service::ExplainService;
 
 /// The caller who requests a page.
-pub(super) struct Asker {
+pub(super) struct PageClient {
     /// The service that handles their API requests.
     pub(super) service: ExplainService,
     metadata: MetadataMap,
     extensions: Extensions,
 }
 
-impl FromRequestParts<ExplainService> for Asker {
+impl FromRequestParts<ExplainService> for PageClient {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, service: &ExplainService) -> Result<Self, Infallible> {
@@ -35,7 +35,7 @@ impl FromRequestParts<ExplainService> for Asker {
     }
 }
 
-impl Asker {
+impl PageClient {
     /// Authenticates the caller, for pages that need more than API responses.
     pub(super) async fn visitor(&self) -> Result<Visitor, Status> {
         self.service.access.visitor(&self.metadata, &self.extensions).await

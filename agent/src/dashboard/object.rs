@@ -12,7 +12,7 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use tonic::Status;
 
-use super::asker::{Asker, Refused, read};
+use super::asker::{PageClient, Refused, read};
 use super::frame::{Tab, code, frame, mark, named, to_object};
 use super::picture::{SHOWN, figure};
 
@@ -28,7 +28,7 @@ pub(super) struct Wanted {
     all: bool,
 }
 
-pub(super) async fn page(asker: Asker, Query(wanted): Query<Wanted>) -> Result<Html<String>, Refused> {
+pub(super) async fn page(asker: PageClient, Query(wanted): Query<Wanted>) -> Result<Html<String>, Refused> {
     let Wanted { kind, namespace, name, all } = wanted;
     let target = Target { kind, namespace: namespace.clone(), name: Some(name) };
     let question = ExplainRequest { targets: vec![target.clone()], all };

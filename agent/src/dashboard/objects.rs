@@ -11,7 +11,7 @@ use gateway_shared::proto::v1::agent_server::Agent as _;
 use maud::{Markup, html};
 use serde::Deserialize;
 
-use super::asker::{Asker, Refused, read};
+use super::asker::{PageClient, Refused, read};
 use super::frame::{Tab, code, frame, hidden, link, state, to_object};
 
 /// The maximum number of rows shown. The filter finds the others.
@@ -26,7 +26,7 @@ pub(super) struct Wanted {
     state: String,
 }
 
-pub(super) async fn page(asker: Asker, Query(wanted): Query<Wanted>) -> Result<Html<String>, Refused> {
+pub(super) async fn page(asker: PageClient, Query(wanted): Query<Wanted>) -> Result<Html<String>, Refused> {
     let answer = asker.service.status(asker.asks(StatusRequest::default())).await?.into_inner();
     let list: StatusList = read(&answer.list)?;
     Ok(frame("Objects", Tab::Objects, &content(&list, &wanted)))

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::Query;
 use axum::response::Html;
-use gateway_shared::explain::graph::picture::{Leads, inline};
+use gateway_shared::explain::graph::picture::{NodeLinks, inline};
 use gateway_shared::explain::graph::{Graph, Node, Tier};
 use gateway_shared::proto::v1::GraphRequest;
 use gateway_shared::proto::v1::agent_server::Agent as _;
 use maud::{Markup, PreEscaped, html};
 use serde::Deserialize;
 
-use super::asker::{Asker, Refused, read};
+use super::asker::{PageClient, Refused, read};
 use super::frame::{Tab, code, frame, hidden, state, to_object};
 
 /// How many nodes of each tier are shown individually.
@@ -24,7 +24,7 @@ pub(super) struct Wanted {
     namespace: String,
 }
 
-pub(super) async fn page(asker: Asker, Query(wanted): Query<Wanted>) -> Result<Html<String>, Refused> {
+pub(super) async fn page(asker: PageClient, Query(wanted): Query<Wanted>) -> Result<Html<String>, Refused> {
     let namespace = Some(wanted.namespace.trim().to_owned()).filter(|namespace| !namespace.is_empty());
     let question = GraphRequest { targets: Vec::new(), namespace, limit: SHOWN, selector: String::new() };
     let answer = asker.service.graph(asker.asks(question)).await?.into_inner();
@@ -46,7 +46,7 @@ pub(super) async fn page(asker: Asker, Query(wanted): Query<Wanted>) -> Result<H
 /// Links nodes to the pages of their objects.
 struct ToObjects;
 
-impl Leads for ToObjects {
+impl NodeLinks for ToObjects {
     fn to(&self, node: &Node) -> Option<String> {
         node.object.as_ref().and_then(to_object)
     }

@@ -7,10 +7,10 @@ use gateway_shared::proto::v1::ProxiesRequest;
 use gateway_shared::proto::v1::agent_server::Agent as _;
 use maud::{Markup, html};
 
-use super::asker::{Asker, Refused, read};
+use super::asker::{PageClient, Refused, read};
 use super::frame::{Tab, frame, hidden, mark, named};
 
-pub(super) async fn page(asker: Asker) -> Result<Html<String>, Refused> {
+pub(super) async fn page(asker: PageClient) -> Result<Html<String>, Refused> {
     let answer = asker.service.proxies(asker.asks(ProxiesRequest::default())).await?.into_inner();
     let list: ProxyList = read(&answer.list)?;
     let content = html! {

@@ -9,7 +9,7 @@ use gateway_shared::trace::request::Request;
 use maud::{Markup, html};
 use tonic::Status;
 
-use super::asker::{Asker, Refused, read};
+use super::asker::{PageClient, Refused, read};
 use super::frame::{Tab, frame, mark, named};
 use super::object::with_code;
 
@@ -45,7 +45,7 @@ pub(super) async fn empty() -> Html<String> {
     frame("Trace", Tab::Trace, &form(&Typed::default(), None))
 }
 
-pub(super) async fn page(asker: Asker, body: Bytes) -> Result<Html<String>, Refused> {
+pub(super) async fn page(asker: PageClient, body: Bytes) -> Result<Html<String>, Refused> {
     let typed = Typed::read(&body);
     let content = match follow(&asker, &typed).await {
         Ok(trace) => html! { (form(&typed, None)) (found(&trace)) },
@@ -56,7 +56,7 @@ pub(super) async fn page(asker: Asker, body: Bytes) -> Result<Html<String>, Refu
     Ok(frame("Trace", Tab::Trace, &content))
 }
 
-async fn follow(asker: &Asker, typed: &Typed) -> Result<Trace, Status> {
+async fn follow(asker: &PageClient, typed: &Typed) -> Result<Trace, Status> {
     let Typed { method, url, headers, gateway } = typed;
     let headers: Vec<String> = headers.lines().filter(|line| !line.trim().is_empty()).map(str::to_owned).collect();
     let request = Request::parse(method, url.trim(), &headers, None).map_err(Status::invalid_argument)?;

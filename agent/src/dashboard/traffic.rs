@@ -11,7 +11,7 @@ use gateway_shared::explain::words::age;
 use gateway_shared::inspect::traffic::{Flow, Place, Silent, Traffic, Unit, share};
 use maud::{Markup, PreEscaped, html};
 
-use super::asker::{Asker, Refused};
+use super::asker::{PageClient, Refused};
 use super::frame::{Tab, frame, hidden, mark, named};
 use super::recorder::Recorder;
 use crate::access::{listing, seeing};
@@ -27,7 +27,7 @@ struct Course<'t> {
     steps: Vec<Option<&'t Flow>>,
 }
 
-pub(super) async fn page(asker: Asker, Extension(recorder): Extension<Recorder>) -> Result<Html<String>, Refused> {
+pub(super) async fn page(asker: PageClient, Extension(recorder): Extension<Recorder>) -> Result<Html<String>, Refused> {
     let visitor = asker.visitor().await?;
     let steps = recorder.look(&asker.service);
     let objects: BTreeSet<&Subject> =

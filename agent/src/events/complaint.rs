@@ -13,7 +13,7 @@ use gateway_shared::explain::facts::evidence::RateLimitFacts;
 use gateway_shared::explain::facts::provenance::has_counted;
 use gateway_shared::explain::facts::sources::Sources;
 use gateway_shared::explain::layers::nack::culprit;
-use gateway_shared::gatewayapi::status::places::Places;
+use gateway_shared::gatewayapi::status::places::PolicyAncestors;
 use gateway_shared::gatewayapi::status::written::not_done;
 use gateway_shared::pipeline::Outcome;
 use gateway_shared::xds::table::ResourceType;
@@ -68,7 +68,7 @@ pub(super) fn uncounted(outcome: &Outcome, facts: &RateLimitFacts) -> BTreeSet<C
     let consequence = if facts.fail_closed { "get status 500" } else { "pass uncounted" };
     let text: Arc<str> =
         format!("spec.rateLimit.global: no rate limit service is connected, so requests {consequence}").into();
-    let places = Places { resources: &outcome.resources, translation: &outcome.translation };
+    let places = PolicyAncestors { resources: &outcome.resources, translation: &outcome.translation };
     let written = outcome.resources.written().iter();
     let limiting = written.filter(|object| has_counted(object) && !places.of(object).is_empty());
     limiting.map(|object| Complaint::NotDone { object: object.id.clone(), text: Arc::clone(&text) }).collect()
@@ -189,13 +189,13 @@ fn within_limit(mut note: String) -> String {
 
 /// Deduplicates and rate-limits complaints.
 #[derive(Debug, Default)]
-pub(super) struct Said {
+pub(super) struct EventThrottle {
     /// When each complaint was last reported, and when it was last observed.
     said: BTreeMap<Complaint, (Instant, Instant)>,
     window: Option<(Instant, usize)>,
 }
 
-impl Said {
+impl EventThrottle {
     /// The `complaints` that are due to be reported at `now`. Those over the rate limit are left for a later call.
     pub(super) fn fresh(&mut self, complaints: BTreeSet<Complaint>, now: Instant) -> Vec<Complaint> {
         let mut fresh = Vec::new();
@@ -281,7 +281,7 @@ spec:
 
     #[test]
     fn what_goes_on_is_said_once_an_hour() {
-        let (mut said, start) = (Said::default(), Instant::now());
+        let (mut said, start) = (EventThrottle::default(), Instant::now());
         assert_eq!(said.fresh(all(&["a"]), start), [complaint("a")]);
         let mut times = 0;
         for minute in 1..=100 {
@@ -292,7 +292,7 @@ spec:
 
     #[test]
     fn what_comes_and_goes_is_not_said_each_time_and_what_comes_back_late_is() {
-        let (mut said, start) = (Said::default(), Instant::now());
+        let (mut said, start) = (EventThrottle::default(), Instant::now());
         said.fresh(all(&["a"]), start);
         said.fresh(all(&[]), start + Duration::from_mins(1));
         assert!(said.fresh(all(&["a"]), start + Duration::from_mins(2)).is_empty());
@@ -302,7 +302,7 @@ spec:
 
     #[test]
     fn of_too_much_the_rest_is_said_later() {
-        let (mut said, start) = (Said::default(), Instant::now());
+        let (mut said, start) = (EventThrottle::default(), Instant::now());
         let many: Vec<String> = (0..30).map(|n| n.to_string()).collect();
         let many: BTreeSet<Complaint> = many.iter().map(|text| complaint(text)).collect();
         assert_eq!(said.fresh(many.clone(), start).len(), AT_MOST);

@@ -17,7 +17,7 @@ use tracing::{info, warn};
 use crate::evidence::rate_limits::RateLimits;
 use crate::translation::{Latest, Translated};
 use crate::xds::ledger::Ledger;
-use complaint::{Complaint, Notice, Said, complaints};
+use complaint::{Complaint, EventThrottle, Notice, complaints};
 
 /// How often to check for new complaints.
 const PERIOD: Duration = Duration::from_secs(2);
@@ -49,7 +49,7 @@ impl Events {
     pub async fn run(self, stop: CancellationToken) {
         let Self { client, controller, pod, leads, latest, ledger, rate_limits } = self;
         let recorder = Recorder::new(client, Reporter { controller, instance: Some(pod) });
-        let mut said = Said::default();
+        let mut said = EventThrottle::default();
         let mut failed = false;
         let mut of_objects: Option<(Arc<Translated>, BTreeSet<Complaint>)> = None;
         let (mut uncounted, mut asked) = (None, Instant::now());

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
-use gateway_shared::explain::facts::evidence::{Ailing, EndpointCount};
+use gateway_shared::explain::facts::evidence::{EndpointCount, FailingEndpoint};
 use gateway_shared::inspect::traffic;
 
 use super::admin::{Admin, BY_NAME, by_name};
@@ -110,7 +110,7 @@ impl Statuses {
     }
 
     /// The endpoints that are failing although EDS reports them as healthy.
-    pub(super) fn ailing(&self, node: &str, memory: &Mutex<Memory>) -> Vec<Ailing> {
+    pub(super) fn ailing(&self, node: &str, memory: &Mutex<Memory>) -> Vec<FailingEndpoint> {
         let mut memory = memory.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
         memory.tidy(now);
@@ -119,7 +119,12 @@ impl Statuses {
             for host in cluster.hosts.iter().filter(|host| host.is_ready) {
                 let address = host.address.clone();
                 if let Some(what) = memory.judge((node, &cluster.name, &address), host.counts, now) {
-                    ailing.push(Ailing { cluster: cluster.name.clone(), address, used: host.is_healthy(), what });
+                    ailing.push(FailingEndpoint {
+                        cluster: cluster.name.clone(),
+                        address,
+                        used: host.is_healthy(),
+                        what,
+                    });
                 }
             }
         }

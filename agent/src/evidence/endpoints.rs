@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher as _, RandomState};
 use std::time::{Duration, Instant};
 
-use gateway_shared::explain::facts::evidence::Ailment;
+use gateway_shared::explain::facts::evidence::EndpointFailure;
 
 /// How long previous counters are kept. An endpoint that isn't queried for this long starts over.
 const REMEMBERED: Duration = Duration::from_secs(60 * 60);
@@ -52,7 +52,7 @@ impl Memory {
         (node, cluster, address): (&str, &str, &str),
         counts: Counts,
         now: Instant,
-    ) -> Option<Ailment> {
+    ) -> Option<EndpointFailure> {
         let key = self.hasher.hash_one((node, cluster, address));
         // A restarted Envoy resets its counters.
         let earlier = self.seen.get(&key).filter(|it| {
@@ -77,14 +77,14 @@ impl Memory {
         self.seen.insert(key, Seen { at: now, counts, refuses, unsure });
         let Counts { refused, open: _, requests, good, bad } = counts;
         if refused > 0 && requests == 0 {
-            Some(Ailment::Refuses { attempts: refused, seconds: None })
+            Some(EndpointFailure::Refuses { attempts: refused, seconds: None })
         } else if let Some((since, before)) = refuses {
             let seconds = Some(now.saturating_duration_since(since).as_secs());
-            Some(Ailment::Refuses { attempts: refused.saturating_sub(before), seconds })
+            Some(EndpointFailure::Refuses { attempts: refused.saturating_sub(before), seconds })
         } else if unsure {
-            Some(Ailment::MayRefuse { attempts: refused })
+            Some(EndpointFailure::MayRefuse { attempts: refused })
         } else {
-            (bad > 0 && good == 0).then_some(Ailment::Fails { requests: bad })
+            (bad > 0 && good == 0).then_some(EndpointFailure::Fails { requests: bad })
         }
     }
 
@@ -113,7 +113,7 @@ mod tests {
         }
 
         /// What is said some seconds later, with these counts: refused, open, requests, good.
-        fn after(&mut self, seconds: u64, [refused, open, requests, good]: [u64; 4]) -> Option<Ailment> {
+        fn after(&mut self, seconds: u64, [refused, open, requests, good]: [u64; 4]) -> Option<EndpointFailure> {
             self.now += Duration::from_secs(seconds);
             let counts = Counts { refused, open, requests, good, bad: requests - good };
             self.memory.judge(("proxy", "cart", "10.0.0.1:80"), counts, self.now)
@@ -124,7 +124,7 @@ mod tests {
     fn one_that_never_took_a_connection_is_dead() {
         let mut endpoint = Endpoint::new();
         assert_eq!(endpoint.after(0, [0, 0, 0, 0]), None);
-        assert_eq!(endpoint.after(5, [3, 0, 0, 0]), Some(Ailment::Refuses { attempts: 3, seconds: None }));
+        assert_eq!(endpoint.after(5, [3, 0, 0, 0]), Some(EndpointFailure::Refuses { attempts: 3, seconds: None }));
         assert_eq!(endpoint.after(5, [3, 1, 1, 1]), None);
     }
 
@@ -132,20 +132,29 @@ mod tests {
     fn one_that_died_is_dead_since_it_was_seen_alive() {
         let mut endpoint = Endpoint::new();
         assert_eq!(endpoint.after(0, [1, 2, 50, 50]), None);
-        assert_eq!(endpoint.after(10, [4, 0, 50, 50]), Some(Ailment::Refuses { attempts: 3, seconds: Some(10) }));
-        assert_eq!(endpoint.after(10, [4, 0, 50, 50]), Some(Ailment::Refuses { attempts: 3, seconds: Some(20) }));
-        assert_eq!(endpoint.after(10, [5, 0, 50, 50]), Some(Ailment::Refuses { attempts: 4, seconds: Some(30) }));
+        assert_eq!(
+            endpoint.after(10, [4, 0, 50, 50]),
+            Some(EndpointFailure::Refuses { attempts: 3, seconds: Some(10) })
+        );
+        assert_eq!(
+            endpoint.after(10, [4, 0, 50, 50]),
+            Some(EndpointFailure::Refuses { attempts: 3, seconds: Some(20) })
+        );
+        assert_eq!(
+            endpoint.after(10, [5, 0, 50, 50]),
+            Some(EndpointFailure::Refuses { attempts: 4, seconds: Some(30) })
+        );
         assert_eq!(endpoint.after(10, [5, 0, 51, 51]), None);
     }
 
     #[test]
     fn what_came_last_is_not_guessed() {
         let mut endpoint = Endpoint::new();
-        assert_eq!(endpoint.after(0, [2, 0, 9, 9]), Some(Ailment::MayRefuse { attempts: 2 }));
-        assert_eq!(endpoint.after(1, [2, 0, 9, 9]), Some(Ailment::MayRefuse { attempts: 2 }));
-        assert_eq!(endpoint.after(1, [3, 0, 9, 9]), Some(Ailment::Refuses { attempts: 1, seconds: Some(1) }));
+        assert_eq!(endpoint.after(0, [2, 0, 9, 9]), Some(EndpointFailure::MayRefuse { attempts: 2 }));
+        assert_eq!(endpoint.after(1, [2, 0, 9, 9]), Some(EndpointFailure::MayRefuse { attempts: 2 }));
+        assert_eq!(endpoint.after(1, [3, 0, 9, 9]), Some(EndpointFailure::Refuses { attempts: 1, seconds: Some(1) }));
         let mut other = Endpoint::new();
-        assert_eq!(other.after(0, [2, 0, 9, 9]), Some(Ailment::MayRefuse { attempts: 2 }));
+        assert_eq!(other.after(0, [2, 0, 9, 9]), Some(EndpointFailure::MayRefuse { attempts: 2 }));
         assert_eq!(other.after(1, [2, 1, 10, 10]), None);
     }
 
@@ -154,12 +163,12 @@ mod tests {
         let mut endpoint = Endpoint::new();
         assert_eq!(endpoint.after(0, [0, 1, 9, 9]), None);
         // One more was answered before it died.
-        assert_eq!(endpoint.after(5, [2, 0, 10, 10]), Some(Ailment::MayRefuse { attempts: 2 }));
-        assert_eq!(endpoint.after(5, [3, 0, 10, 10]), Some(Ailment::Refuses { attempts: 1, seconds: Some(5) }));
+        assert_eq!(endpoint.after(5, [2, 0, 10, 10]), Some(EndpointFailure::MayRefuse { attempts: 2 }));
+        assert_eq!(endpoint.after(5, [3, 0, 10, 10]), Some(EndpointFailure::Refuses { attempts: 1, seconds: Some(5) }));
         let mut other = Endpoint::new();
         assert_eq!(other.after(0, [0, 1, 9, 9]), None);
         // The last one was lost with its connection.
-        assert_eq!(other.after(5, [2, 0, 10, 9]), Some(Ailment::Refuses { attempts: 2, seconds: Some(5) }));
+        assert_eq!(other.after(5, [2, 0, 10, 9]), Some(EndpointFailure::Refuses { attempts: 2, seconds: Some(5) }));
         assert_eq!(other.after(5, [2, 1, 11, 10]), None);
     }
 
@@ -173,7 +182,7 @@ mod tests {
 
     #[test]
     fn one_that_answers_nothing_well_is_told_apart() {
-        assert_eq!(Endpoint::new().after(0, [0, 1, 12, 0]), Some(Ailment::Fails { requests: 12 }));
+        assert_eq!(Endpoint::new().after(0, [0, 1, 12, 0]), Some(EndpointFailure::Fails { requests: 12 }));
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use gateway_shared::api::kubernetes::metadata::Timestamp;
 use gateway_shared::explain::facts::concern::Clusters;
-use gateway_shared::explain::facts::evidence::{AdminFacts, Ailment, Requests};
+use gateway_shared::explain::facts::evidence::{AdminFacts, EndpointFailure, Requests};
 use gateway_shared::xds::plain_name;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -84,7 +84,7 @@ pub(super) async fn ask<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     facts.asked_at = milliseconds(SystemTime::now());
     facts.requests = requests(&statuses, made);
     facts.ailing = statuses.ailing(node, memory);
-    let unsure = facts.ailing.iter().filter(|it| matches!(it.what, Ailment::MayRefuse { .. }));
+    let unsure = facts.ailing.iter().filter(|it| matches!(it.what, EndpointFailure::MayRefuse { .. }));
     let unsure: BTreeSet<String> = unsure.map(|it| it.cluster.clone()).take(BY_NAME).collect();
     if !unsure.is_empty() {
         // If there is traffic, a second sample shortly after settles it.
@@ -244,7 +244,7 @@ mod tests {
         assert_eq!(facts.endpoints.get("cart"), Some(&EndpointCount { healthy: 1, total: 1 }));
         // Which of its failures and successes came last is found out by looking again.
         let dead = facts.ailing.first().unwrap();
-        assert!(matches!(dead.what, Ailment::Refuses { attempts: 3, seconds: Some(_) }), "{dead:?}");
+        assert!(matches!(dead.what, EndpointFailure::Refuses { attempts: 3, seconds: Some(_) }), "{dead:?}");
         assert_eq!(dead.address, "10.0.0.1:80");
         assert_eq!(facts.requests.get("cart"), Some(&Requests { since: 1_769_860_805_123, sent: 7 }));
         assert_eq!(asked.iter().filter(|path| path.contains("mask=")).count(), 6, "{asked:?}");

@@ -12,11 +12,11 @@ use tokio::task::AbortHandle;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tokio_util::task::TaskTracker;
 
-use super::Witnesses;
+use super::EvidenceSources;
 use super::admin::Admin;
 
 /// A fleet and one of its proxies; an empty name means all of them.
-type Whose = (Arc<str>, String);
+type ProxySelector = (Arc<str>, String);
 
 /// The levels of proxies, and those that gave no answer.
 type Answers = (Vec<ProxyLevels>, Vec<Silent>);
@@ -24,7 +24,7 @@ type Answers = (Vec<ProxyLevels>, Vec<Silent>);
 /// The log level overrides that have yet to be reverted.
 #[derive(Clone, Debug)]
 pub struct Changes {
-    pending: Arc<Mutex<HashMap<Whose, (Instant, AbortHandle)>>>,
+    pending: Arc<Mutex<HashMap<ProxySelector, (Instant, AbortHandle)>>>,
     tasks: TaskTracker,
     stop: CancellationToken,
 }
@@ -45,9 +45,9 @@ impl Changes {
     /// is cancelled. If it fails, an earlier override keeps its expiry.
     pub async fn make(
         &self,
-        witnesses: Witnesses,
+        witnesses: EvidenceSources,
         outcome: Arc<Outcome>,
-        whose: Whose,
+        whose: ProxySelector,
         levels: BTreeMap<String, String>,
         after: Duration,
     ) -> Answers {
@@ -65,7 +65,7 @@ impl Changes {
     }
 
     /// Schedules the revert for the proxies of `whose`, replacing any earlier schedule.
-    fn take_back(&self, witnesses: Witnesses, outcome: Arc<Outcome>, whose: Whose, after: Duration) {
+    fn take_back(&self, witnesses: EvidenceSources, outcome: Arc<Outcome>, whose: ProxySelector, after: Duration) {
         let (stop, pending, about) = (self.stop.clone(), Arc::clone(&self.pending), whose.clone());
         let task = self.tasks.spawn(async move {
             tokio::select! {
@@ -87,7 +87,7 @@ impl Changes {
     }
 
     /// Cancels the scheduled revert for the proxies of `whose`.
-    pub fn forget(&self, whose: &Whose) {
+    pub fn forget(&self, whose: &ProxySelector) {
         if let Some((_, task)) = self.lock().remove(whose) {
             task.abort();
         }
@@ -102,7 +102,7 @@ impl Changes {
         Some(until.saturating_duration_since(Instant::now()).as_secs())
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<Whose, (Instant, AbortHandle)>> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<ProxySelector, (Instant, AbortHandle)>> {
         self.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -120,7 +120,7 @@ pub fn configured_of(outcome: &Outcome, ir_key: &str) -> BTreeMap<String, String
     configured(&log_levels(&proxy.map(|proxy| proxy.spec.clone()).unwrap_or_default()))
 }
 
-impl Witnesses {
+impl EvidenceSources {
     /// Applies `change` to the proxies of a fleet, or only to `proxy`, and returns their log levels.
     pub async fn levels(
         &self,

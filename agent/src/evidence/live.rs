@@ -5,11 +5,11 @@ use std::time::{Duration, SystemTime};
 
 use gateway_shared::pipeline::Outcome;
 use gateway_shared::trace::live::access_log::{AccessLog, Entry};
-use gateway_shared::trace::live::{Said, Target};
+use gateway_shared::trace::live::{ProxyResult, Target};
 use gateway_shared::trace::request::Request;
 use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _};
 
-use super::Witnesses;
+use super::EvidenceSources;
 use super::one_request::send;
 use super::proxy::{Open, Proxy};
 
@@ -25,7 +25,7 @@ const PROXIES: usize = 8;
 /// The most that is read of a log for one request, in bytes.
 const LOG_BYTES: u64 = 4 * 1024 * 1024;
 
-impl Witnesses {
+impl EvidenceSources {
     /// Sends `request` through one proxy that serves `target`, or through `all`. `patience` is the timeout for each.
     ///
     /// # Errors
@@ -37,7 +37,7 @@ impl Witnesses {
         request: &Request,
         all: bool,
         patience: Duration,
-    ) -> Result<Vec<Said>, String> {
+    ) -> Result<Vec<ProxyResult>, String> {
         let mut proxies = self.reachable(outcome, &target.ir_key).await?;
         proxies.truncate(if all { PROXIES } else { 1 });
         let asked = proxies.into_iter().map(|(name, proxy)| async move {
@@ -49,7 +49,7 @@ impl Witnesses {
 }
 
 /// The result of sending `request` through one proxy.
-async fn one(name: String, proxy: Proxy<'_>, target: &Target, request: &Request, patience: Duration) -> Said {
+async fn one(name: String, proxy: Proxy<'_>, target: &Target, request: &Request, patience: Duration) -> ProxyResult {
     let mark = mark();
     let mut marks = vec![mark.clone()];
     let before = proxy.log_length().await;
@@ -66,7 +66,7 @@ async fn one(name: String, proxy: Proxy<'_>, target: &Target, request: &Request,
         Ok(log) => Err(format!("the access log is in the proxy's file {}", log.path)),
         Err(why) => Err(why.clone()),
     };
-    Said { proxy: name, answer, log }
+    ProxyResult { proxy: name, answer, log }
 }
 
 /// A unique user agent, which identifies the request in the access log.

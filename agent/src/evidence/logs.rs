@@ -12,7 +12,7 @@ use gateway_shared::pipeline::Outcome;
 use gateway_shared::proto::v1::{LogLines, Pods};
 use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _};
 
-use super::Witnesses;
+use super::EvidenceSources;
 use super::proxy::Proxy;
 use crate::infra::admin_client::{AdminAddress, AdminClient};
 
@@ -36,7 +36,7 @@ pub struct LogFile {
     position: u64,
 }
 
-impl Witnesses {
+impl EvidenceSources {
     /// The pods of a fleet; `None` where its proxies run on this host.
     #[must_use]
     pub fn pods_of(&self, outcome: &Outcome, ir_key: &str) -> Option<Pods> {

@@ -21,8 +21,8 @@ use std::time::{Duration, Instant, SystemTime};
 
 use gateway_shared::explain::facts::concern::{Clusters, Concern};
 use gateway_shared::explain::facts::evidence::{
-    AdminFacts, Delivery, FleetEvidence, Held, InfraFacts, Known, LiveEvidence, Passage, ProxyFacts, RejectedResource,
-    Rejection, SnapshotFacts,
+    AdminFacts, Delivery, FleetEvidence, Held, InfraFacts, Known, LiveEvidence, ProxyFacts, RejectedResource,
+    Rejection, ResponseTiming, SnapshotFacts,
 };
 use gateway_shared::pipeline::{self, Outcome};
 use gateway_shared::xds::table::ResourceType;
@@ -49,7 +49,7 @@ const BACK_IN_A_CLUSTER: Duration = Duration::from_secs(32);
 
 /// The sources of live evidence.
 #[derive(Clone, Debug)]
-pub struct Witnesses {
+pub struct EvidenceSources {
     /// What is served.
     pub cache: SnapshotCache,
     /// What was delivered.
@@ -70,7 +70,7 @@ pub struct Witnesses {
     started: Instant,
 }
 
-impl Witnesses {
+impl EvidenceSources {
     /// The sources of an agent that starts now, without access to a cluster.
     #[must_use]
     pub fn new(cache: SnapshotCache, ledger: Ledger, host: Option<watch::Receiver<HostStatus>>) -> Self {
@@ -297,7 +297,7 @@ fn one_delivery(kind: ResourceType, delivery: &TypeDelivery, now: SystemTime) ->
         passages: delivery
             .passages
             .iter()
-            .map(|it| Passage {
+            .map(|it| ResponseTiming {
                 version: it.version.clone(),
                 sent: milliseconds(it.sent),
                 acked: it.acknowledged.map(milliseconds),

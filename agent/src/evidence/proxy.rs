@@ -7,7 +7,7 @@ use gateway_shared::explain::facts::concern::{Clusters, Concern};
 use gateway_shared::pipeline::Outcome;
 use tokio::net::TcpStream;
 
-use super::Witnesses;
+use super::EvidenceSources;
 use super::admin::{Admin, Forwarding};
 use super::one_request::Stream;
 use super::pods::{ADMIN_PORT, PodName, Pods};
@@ -28,7 +28,7 @@ pub(super) struct Open {
     pub(super) forwarding: Option<Forwarding>,
 }
 
-impl Witnesses {
+impl EvidenceSources {
     /// The running proxies of a fleet, by name.
     pub(super) async fn reachable(
         &self,

@@ -17,7 +17,7 @@ use gateway_shared::xds::table::{ResourceType, Table, TypeTable};
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
-use super::Witnesses;
+use super::EvidenceSources;
 use super::admin::{Admin, BY_NAME, by_name};
 use super::clusters::Statuses;
 
@@ -59,7 +59,7 @@ fn places(kind: ResourceType) -> Vec<Place> {
     }
 }
 
-impl Witnesses {
+impl EvidenceSources {
     /// The resources of `kind` on the proxies of the fleet `ir_key`, or only on `proxy`, compared with `table`, which
     /// they are served.
     pub async fn resources(

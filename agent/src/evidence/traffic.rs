@@ -14,12 +14,12 @@ use gateway_shared::explain::facts::sources::Sources;
 use gateway_shared::explain::filter::Filter;
 use gateway_shared::explain::question::Kind;
 use gateway_shared::gatewayapi::decision::RouteKind;
-use gateway_shared::inspect::behind::{Figures, Names};
+use gateway_shared::inspect::behind::{EnvoyStats, Names};
 use gateway_shared::inspect::traffic::{Counted, Counts, Sample};
 use gateway_shared::pipeline::Outcome;
 use serde::Deserialize;
 
-use super::Witnesses;
+use super::EvidenceSources;
 use super::admin::{Admin, BY_NAME, any_of};
 use super::clusters::Statuses;
 use super::proxy::Proxy;
@@ -52,7 +52,7 @@ pub fn counted() -> Filter {
     Filter { objects: kinds.map(|kind| (kind, None)).collect(), ..Filter::default() }
 }
 
-impl Witnesses {
+impl EvidenceSources {
     /// The current counters of all proxies of the fleets in `concern`, for the clusters it names.
     pub async fn count(&self, outcome: &Outcome, concern: &Concern, counting: &mut Counting) -> Sample {
         let mut sample = Sample::default();
@@ -119,7 +119,7 @@ async fn ask(
     clusters: &Clusters,
     snapshot: &Snapshot,
     names: &Names,
-) -> Result<(Admin, Figures), String> {
+) -> Result<(Admin, EnvoyStats), String> {
     let path = question(clusters, names.chosen);
     let first = match open {
         // If the connection has closed meanwhile, reconnect below.
@@ -195,8 +195,8 @@ struct Bin {
 }
 
 impl Statistics {
-    fn figures(self) -> Figures {
-        let mut figures = Figures::default();
+    fn figures(self) -> EnvoyStats {
+        let mut figures = EnvoyStats::default();
         for Statistic { name, value, histograms } in self.stats {
             if let Some((counts, what)) = place(&mut figures, &name) {
                 match what {
@@ -220,7 +220,7 @@ impl Statistics {
 }
 
 /// The counts of the cluster or listener that the stat `name` belongs to, and the last word of the name.
-fn place<'f, 'n>(figures: &'f mut Figures, name: &'n str) -> Option<(&'f mut Counts, &'n str)> {
+fn place<'f, 'n>(figures: &'f mut EnvoyStats, name: &'n str) -> Option<(&'f mut Counts, &'n str)> {
     let (whose, what) = name.rsplit_once('.')?;
     let places = if what.starts_with("downstream_rq_") {
         &mut figures.listeners

@@ -17,7 +17,7 @@ use kube::core::DynamicObject;
 use kube::{Api, Client};
 
 use crate::provider::Loaded;
-use crate::provider::kube::{Seen, api_resource};
+use crate::provider::kube::{StatusCache, api_resource};
 use crate::translation::journal::{Journal, milliseconds};
 
 /// The timeout for the API server. It is short because the write time is optional in a response.
@@ -28,7 +28,7 @@ const WRITING: Duration = Duration::from_secs(5);
 
 /// The source of objects' write times.
 #[derive(Clone)]
-pub enum Authors {
+pub enum WriteTimeSource {
     /// The objects' files.
     Files,
     /// The API server.
@@ -36,11 +36,11 @@ pub enum Authors {
         /// Its client.
         client: Client,
         /// The API version in which each kind is read.
-        seen: Seen,
+        seen: StatusCache,
     },
 }
 
-impl std::fmt::Debug for Authors {
+impl std::fmt::Debug for WriteTimeSource {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::Files => "Files",
@@ -49,7 +49,7 @@ impl std::fmt::Debug for Authors {
     }
 }
 
-impl Authors {
+impl WriteTimeSource {
     /// The `objects` whose status in the cluster should have caught up with their generation by now but hasn't, each
     /// with its `observedGeneration`.
     #[must_use]

@@ -34,7 +34,7 @@ const CONNECT: Duration = Duration::from_secs(3);
 
 /// The TLS Secrets of a connection, if it uses TLS.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Proofs {
+pub(super) struct TlsSecrets {
     /// The Secret with the CA, if it exists.
     pub(super) authority: Option<Arc<Secret>>,
     /// `Some` if a client certificate is configured: its Secret, if that exists.
@@ -59,7 +59,7 @@ impl Connection {
     ///
     /// # Errors
     /// When its TLS Secrets can't be used.
-    pub(super) fn new(server: &Server, proofs: &Proofs) -> anyhow::Result<Self> {
+    pub(super) fn new(server: &Server, proofs: &TlsSecrets) -> anyhow::Result<Self> {
         let Server { name: _, address, tls, retry, longest_answer, longest_question } = server;
         let tls = tls.as_ref().map(|_| ours(proofs)).transpose()?;
         let origin = match address {
@@ -108,7 +108,7 @@ impl Connection {
         client.ready().await.map_err(|error| Status::unavailable(cause(&error)))?;
         let path = PathAndQuery::try_from(format!("/{SERVICE}/{}", method(question.hook)))
             .map_err(|error| Status::internal(error.to_string()))?;
-        let answer = client.unary(Request::new(question.request.clone()), path, AsItIs).await?;
+        let answer = client.unary(Request::new(question.request.clone()), path, RawCodec).await?;
         Ok(answer.into_inner())
     }
 }
@@ -134,7 +134,7 @@ fn value<'s>(secret: Option<&'s Secret>, reference: &str, key: &str) -> anyhow::
 }
 
 /// The client TLS configuration.
-fn ours(proofs: &Proofs) -> anyhow::Result<Arc<ClientConfig>> {
+fn ours(proofs: &TlsSecrets) -> anyhow::Result<Arc<ClientConfig>> {
     const AUTHORITY: &str = "certificateRef";
     const IDENTITY: &str = "clientCertificateRef";
     let unusable =
@@ -163,9 +163,9 @@ fn in_words(status: &Status) -> String {
 
 /// A pass-through codec: callers encode requests and decode responses themselves.
 #[derive(Clone, Copy, Debug, Default)]
-struct AsItIs;
+struct RawCodec;
 
-impl Codec for AsItIs {
+impl Codec for RawCodec {
     type Encode = Bytes;
     type Decode = Bytes;
     type Encoder = Self;
@@ -180,7 +180,7 @@ impl Codec for AsItIs {
     }
 }
 
-impl Encoder for AsItIs {
+impl Encoder for RawCodec {
     type Item = Bytes;
     type Error = Status;
 
@@ -190,7 +190,7 @@ impl Encoder for AsItIs {
     }
 }
 
-impl Decoder for AsItIs {
+impl Decoder for RawCodec {
     type Item = Bytes;
     type Error = Status;
 

@@ -20,7 +20,7 @@ use tracing::{info, warn};
 use crate::program::backoff::Backoff;
 use crate::program::waiting::{about, changed, sleep_until};
 use crate::translation::Latest;
-use connection::{Connection, Proofs};
+use connection::{Connection, TlsSecrets};
 use settings::{Server, Tls};
 
 /// The initial backoff after a failed call.
@@ -67,9 +67,9 @@ impl Known {
 }
 
 /// The client-side state of one server.
-struct Asked {
+struct ServerState {
     server: Server,
-    proofs: Option<Proofs>,
+    proofs: Option<TlsSecrets>,
     connection: Result<Connection, String>,
     /// The number of calls in flight.
     busy: usize,
@@ -77,7 +77,7 @@ struct Asked {
     ails: bool,
 }
 
-impl Asked {
+impl ServerState {
     const fn new(server: Server) -> Self {
         Self { server, proofs: None, connection: Err(String::new()), busy: 0, ails: false }
     }
@@ -85,9 +85,8 @@ impl Asked {
     /// Recreates the connection if its TLS Secrets have changed.
     fn look(&mut self, resources: &Resources) {
         let secret = |key| resources.secrets().get(key).cloned();
-        let proofs = self.server.tls.as_ref().map_or_else(Proofs::default, |Tls { authority, identity }| Proofs {
-            authority: secret(authority),
-            identity: identity.as_ref().map(secret),
+        let proofs = self.server.tls.as_ref().map_or_else(TlsSecrets::default, |Tls { authority, identity }| {
+            TlsSecrets { authority: secret(authority), identity: identity.as_ref().map(secret) }
         });
         if self.proofs.as_ref() != Some(&proofs) {
             self.connection = Connection::new(&self.server, &proofs).map_err(|error| format!("{error:#}"));
@@ -117,8 +116,8 @@ pub async fn run(
     if servers.is_empty() {
         return stop.cancelled().await;
     }
-    let mut servers: BTreeMap<Arc<str>, Asked> =
-        servers.into_iter().map(|server| (Arc::clone(&server.name), Asked::new(server))).collect();
+    let mut servers: BTreeMap<Arc<str>, ServerState> =
+        servers.into_iter().map(|server| (Arc::clone(&server.name), ServerState::new(server))).collect();
     let mut known: BTreeMap<QuestionId, Known> = BTreeMap::new();
     let mut asked = FuturesUnordered::new();
     let mut news_since: Option<Instant> = None;

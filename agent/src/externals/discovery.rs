@@ -39,13 +39,13 @@ impl Question for Issuer {
 
 /// Fetches an issuer's endpoints from its discovery document.
 pub(super) async fn ask(issuer: &Issuer, redirects: Reach) -> Result<Endpoints, Failure> {
-    let late = |_| Failure::Passing(format!("no answer within {} s", TIME_LIMIT.as_secs()));
+    let late = |_| Failure::Transient(format!("no answer within {} s", TIME_LIMIT.as_secs()));
     tokio::time::timeout(TIME_LIMIT, fetch(issuer, redirects)).await.map_err(late)?
 }
 
 async fn fetch(issuer: &Issuer, redirects: Reach) -> Result<Endpoints, Failure> {
     let url = format!("{}/.well-known/openid-configuration", issuer.url.trim_end_matches('/'));
-    let uri: Uri = url.parse().map_err(|error| Failure::Lasting(format!("it is no URL: {error}")))?;
+    let uri: Uri = url.parse().map_err(|error| Failure::Permanent(format!("it is no URL: {error}")))?;
     let http = Http::new(uri.host().unwrap_or_default(), Named::Instead(&issuer.authorities), redirects)?;
     let response = http.get(uri, HeaderMap::new()).await?;
     expect_ok(&response)?;
@@ -61,7 +61,7 @@ pub fn endpoints(document: &[u8]) -> Result<Endpoints, Failure> {
         Ok(endpoints) if !endpoints.authorization_endpoint.is_empty() && !endpoints.token_endpoint.is_empty() => {
             Ok(endpoints)
         }
-        _ => Err(Failure::Lasting(
+        _ => Err(Failure::Permanent(
             "its answer is no OpenID configuration with authorization_endpoint and token_endpoint".to_owned(),
         )),
     }
@@ -116,10 +116,10 @@ mod tests {
                 "its answer is no OpenID configuration with authorization_endpoint and token_endpoint",
             ),
         ] {
-            assert_eq!(made_of(answer).await.0, Err(Failure::Lasting(wanted.to_owned())));
+            assert_eq!(made_of(answer).await.0, Err(Failure::Permanent(wanted.to_owned())));
         }
         let nobody = Issuer { url: "http://127.0.0.1:1".into(), authorities: "".into() };
-        assert!(matches!(ask(&nobody, Reach::Public).await, Err(Failure::Passing(_))));
+        assert!(matches!(ask(&nobody, Reach::Public).await, Err(Failure::Transient(_))));
     }
 
     proptest! {

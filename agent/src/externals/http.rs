@@ -49,7 +49,7 @@ pub(super) struct Http {
 impl Http {
     /// A client for `host`, as written in a URL. Redirects to other hosts must stay within `redirects`.
     pub(super) fn new(host: &str, authorities: Named<'_>, redirects: Reach) -> Result<Self, Failure> {
-        let wrong = |error| Failure::Lasting(format!("the authorities that are named for it can't be used: {error}"));
+        let wrong = |error| Failure::Permanent(format!("the authorities that are named for it can't be used: {error}"));
         let tls = trusting(authorities).map_err(wrong)?;
         Ok(Self { tls, host: host.to_owned(), redirects })
     }
@@ -71,7 +71,7 @@ impl Http {
             }
             uri = next;
         }
-        Err(Failure::Lasting(format!("it redirects more than {REDIRECTS} times")))
+        Err(Failure::Permanent(format!("it redirects more than {REDIRECTS} times")))
     }
 
     /// A plaintext GET, allowed only to private addresses. Redirects aren't followed.
@@ -82,7 +82,7 @@ impl Http {
     async fn ask(&self, uri: &Uri, headers: &HeaderMap, reach: Reach) -> Result<Response<Incoming>, Failure> {
         // An IP literal bypasses the resolver, so it is checked here.
         let literal = uri.host().map(|host| host.trim_matches(['[', ']'])).and_then(|host| host.parse::<IpAddr>().ok());
-        literal.map_or(Ok(()), |ip| reach.check(ip)).map_err(Failure::Lasting)?;
+        literal.map_or(Ok(()), |ip| reach.check(ip)).map_err(Failure::Permanent)?;
         let mut connector = HttpConnector::new_with_resolver(Resolver::new(reach));
         connector.enforce_http(false);
         connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
@@ -95,13 +95,13 @@ impl Http {
         let mut request = Request::new(Empty::new());
         (*request.method_mut(), *request.uri_mut(), *request.headers_mut()) =
             (Method::GET, uri.clone(), headers.clone());
-        client.request(request).await.map_err(|error| Failure::Passing(cause(&error)))
+        client.request(request).await.map_err(|error| Failure::Transient(cause(&error)))
     }
 }
 
 /// The target of a redirect from `uri`. Redirects from HTTPS to HTTP are rejected.
 fn redirected(uri: &Uri, location: &str) -> Result<Uri, Failure> {
-    let wrong = || Failure::Lasting("it redirects to what is no URL".to_owned());
+    let wrong = || Failure::Permanent("it redirects to what is no URL".to_owned());
     let (scheme, authority) = (uri.scheme_str().unwrap_or_default(), uri.authority().map_or("", |it| it.as_str()));
     let whole = match location {
         path if path.starts_with("//") => format!("{scheme}:{path}"),
@@ -112,14 +112,14 @@ fn redirected(uri: &Uri, location: &str) -> Result<Uri, Failure> {
     match next.scheme_str() {
         Some("https") => Ok(next),
         Some("http") if scheme == "http" => Ok(next),
-        Some("http") => Err(Failure::Lasting("it redirects from https to http".to_owned())),
+        Some("http") => Err(Failure::Permanent("it redirects from https to http".to_owned())),
         _ => Err(wrong()),
     }
 }
 
 /// Whether the server replied to a TLS handshake in plaintext.
 pub(super) fn speaks_plain_text(failure: &Failure) -> bool {
-    matches!(failure, Failure::Passing(words) if words.contains(&rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType).to_string()))
+    matches!(failure, Failure::Transient(words) if words.contains(&rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType).to_string()))
 }
 
 /// Fails unless the status is 200.
@@ -128,23 +128,23 @@ pub(super) fn expect_ok(response: &Response<Incoming>) -> Result<(), Failure> {
     let words = || format!("it answers with status {}", status.as_u16());
     match status {
         StatusCode::OK => Ok(()),
-        StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS => Err(Failure::Passing(words())),
-        status if status.is_server_error() => Err(Failure::Passing(words())),
-        _ => Err(Failure::Lasting(words())),
+        StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS => Err(Failure::Transient(words())),
+        status if status.is_server_error() => Err(Failure::Transient(words())),
+        _ => Err(Failure::Permanent(words())),
     }
 }
 
 /// Reads a small response body into memory, up to the size limit.
 pub(super) async fn document(response: Response<Incoming>) -> Result<Bytes, Failure> {
     let body = Limited::new(response.into_body(), DOCUMENT_LIMIT).collect().await;
-    body.map(|body| body.to_bytes()).map_err(|error| Failure::Passing(format!("its answer broke off: {error}")))
+    body.map(|body| body.to_bytes()).map_err(|error| Failure::Transient(format!("its answer broke off: {error}")))
 }
 
 /// Writes a body of at most `limit` bytes to a file, and returns its SHA-256.
 pub(super) async fn save(response: Response<Incoming>, file: std::fs::File, limit: u64) -> Result<String, Failure> {
-    let too_large = || Failure::Lasting(format!("it is larger than {} MiB", limit / 1024 / 1024));
+    let too_large = || Failure::Permanent(format!("it is larger than {} MiB", limit / 1024 / 1024));
     let cant_write =
-        |error: io::Error| Failure::Passing(format!("it can't be written to a file of the agent: {error}"));
+        |error: io::Error| Failure::Transient(format!("it can't be written to a file of the agent: {error}"));
     let (mut body, mut file) = (response.into_body(), tokio::fs::File::from_std(file));
     // If the declared length is too large, fail without reading the body.
     if body.size_hint().lower() > limit {
@@ -152,7 +152,7 @@ pub(super) async fn save(response: Response<Incoming>, file: std::fs::File, limi
     }
     let (mut digest, mut length) = (Context::new(&SHA256), 0_u64);
     while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| Failure::Passing(format!("its answer broke off: {error}")))?;
+        let frame = frame.map_err(|error| Failure::Transient(format!("its answer broke off: {error}")))?;
         let Ok(data) = frame.into_data() else { continue };
         length = length.saturating_add(data.len().try_into().unwrap_or(u64::MAX));
         if length > limit {
@@ -193,7 +193,7 @@ mod tests {
         for (from, location) in
             [("https://a.com/", "http://a.com/"), ("http://a.com/", "file:///x"), ("http://a.com/", "")]
         {
-            assert!(matches!(to(from, location), Err(Failure::Lasting(_))), "{location}");
+            assert!(matches!(to(from, location), Err(Failure::Permanent(_))), "{location}");
         }
     }
 }

@@ -85,7 +85,7 @@ pub(super) async fn find(
     authorities: &str,
     redirects: Reach,
 ) -> Result<Image, Failure> {
-    let name = name(url).ok_or_else(|| Failure::Lasting("it is no name of an image".to_owned()))?;
+    let name = name(url).ok_or_else(|| Failure::Permanent("it is no name of an image".to_owned()))?;
     let login = login.map(|Login(secret)| logins::at(&name.registry, secret)).transpose()?.flatten();
     let host = name.registry.parse::<Uri>().ok().and_then(|uri| uri.host().map(str::to_owned));
     let http = Http::new(&host.unwrap_or_default(), Named::Besides(authorities), redirects)?;
@@ -98,7 +98,7 @@ pub(super) async fn find(
         (digest, manifest) = registry.manifest(&of_platform.digest).await?;
     }
     digests.insert(0, digest);
-    let layer = layer(manifest).map_err(Failure::Lasting)?;
+    let layer = layer(manifest).map_err(Failure::Permanent)?;
     Ok(Image { registry, digests, layer })
 }
 
@@ -129,10 +129,10 @@ impl Registry {
         let text = document(response).await?;
         let digest = hexadecimal(digest(&SHA256, &text).as_ref());
         if version.strip_prefix("sha256:").is_some_and(|wanted| wanted != digest) {
-            return Err(Failure::Lasting("its registry gives another image than the digest says".to_owned()));
+            return Err(Failure::Permanent("its registry gives another image than the digest says".to_owned()));
         }
         let manifest = serde_json::from_slice(&text);
-        Ok((digest, manifest.map_err(|_| Failure::Lasting("its registry gives no manifest of an image".to_owned()))?))
+        Ok((digest, manifest.map_err(|_| Failure::Permanent("its registry gives no manifest of an image".to_owned()))?))
     }
 
     /// Fetches a manifest or blob of the image. The first request also discovers the registry's scheme and
@@ -176,24 +176,24 @@ impl Registry {
         }
         let response = self.http.get(url(realm)?, authorized(self.login.as_ref())?).await?;
         expect_ok(&response).map_err(|failure| match failure {
-            Failure::Lasting(words) => Failure::Lasting(format!("its registry refuses the login: {words}")),
-            passing @ Failure::Passing(_) => passing,
+            Failure::Permanent(words) => Failure::Permanent(format!("its registry refuses the login: {words}")),
+            passing @ Failure::Transient(_) => passing,
         })?;
         let token = serde_json::from_slice::<Token>(&document(response).await?);
-        let Token { token } = token.map_err(|_| Failure::Lasting("its registry gives no token".to_owned()))?;
+        let Token { token } = token.map_err(|_| Failure::Permanent("its registry gives no token".to_owned()))?;
         Ok(Credentials::token(&token))
     }
 }
 
 fn url(text: &str) -> Result<Uri, Failure> {
-    text.parse().map_err(|_| Failure::Lasting("it leads to what is no URL".to_owned()))
+    text.parse().map_err(|_| Failure::Permanent("it leads to what is no URL".to_owned()))
 }
 
 fn authorized(credentials: Option<&Credentials>) -> Result<HeaderMap, Failure> {
     let mut headers = HeaderMap::new();
     if let Some(credentials) = credentials {
         let value = HeaderValue::from_str(credentials.header());
-        let value = value.map_err(|_| Failure::Lasting("its login can't be sent in a header".to_owned()))?;
+        let value = value.map_err(|_| Failure::Permanent("its login can't be sent in a header".to_owned()))?;
         headers.insert(AUTHORIZATION, value);
     }
     Ok(headers)

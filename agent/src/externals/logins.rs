@@ -52,7 +52,7 @@ struct Auth {
 
 /// The credentials for `registry`; `None` if the Secret has none, in which case the pull is anonymous.
 pub(super) fn at(registry: &str, secret: &[u8]) -> Result<Option<Credentials>, Failure> {
-    let wrong = |words: &str| Failure::Lasting(format!("the Secret with its login {words}"));
+    let wrong = |words: &str| Failure::Permanent(format!("the Secret with its login {words}"));
     let config: Config = serde_json::from_slice(secret).map_err(|_| wrong("holds no logins in .dockerconfigjson"))?;
     // An exact key takes precedence over keys that name the host in a URL.
     let mut found = config.auths.iter().filter(|(key, _)| host(key) == registry);

@@ -61,14 +61,14 @@ pub trait Question: Ord + Send + Sync + 'static {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
     /// A transient failure: a retry may succeed.
-    Passing(String),
+    Transient(String),
     /// A permanent failure: the server refuses, or its content is unusable. It lasts until something is changed.
-    Lasting(String),
+    Permanent(String),
 }
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (Self::Passing(words) | Self::Lasting(words)) = self;
+        let (Self::Transient(words) | Self::Permanent(words)) = self;
         f.write_str(words)
     }
 }
@@ -112,7 +112,7 @@ impl<T> Known<T> {
                 self.due = Some(now + about(self.backoff.next_delay()));
                 let stays = match &self.answer {
                     Some(Ok(_)) if self.is_inherited => {
-                        matches!(failure, Failure::Passing(_)) && self.failures < PATIENCE
+                        matches!(failure, Failure::Transient(_)) && self.failures < PATIENCE
                     }
                     Some(Ok(_)) => true,
                     _ => false,
@@ -230,7 +230,7 @@ mod tests {
     }
 
     fn passing() -> Failure {
-        Failure::Passing("no route to host".to_owned())
+        Failure::Transient("no route to host".to_owned())
     }
 
     #[test]
@@ -241,7 +241,7 @@ mod tests {
         assert_eq!(known.answer, Some(Err("no route to host".into())));
         known.heard(Ok(1), now);
         for failures in 1..5 {
-            known.heard(Err(Failure::Lasting("gone".to_owned())), now);
+            known.heard(Err(Failure::Permanent("gone".to_owned())), now);
             assert_eq!((&known.answer, known.failures), (&Some(Ok(Arc::new(1))), failures));
         }
         let wait = known.due.unwrap() - now;
@@ -263,6 +263,6 @@ mod tests {
         assert!(asked(&[]));
         assert!(asked(&[passing(), passing()]));
         assert!(!asked(&[passing(), passing(), passing()]));
-        assert!(!asked(&[Failure::Lasting("403".to_owned())]));
+        assert!(!asked(&[Failure::Permanent("403".to_owned())]));
     }
 }

@@ -80,7 +80,7 @@ pub fn start(
             Ok(Fetcher { store, redirects, metrics: metrics.clone() })
         }
         // Only Wasm fetches fail; the rest of the agent keeps working.
-        Err(error) => Err(Failure::Lasting(format!("the agent has no place for modules: {error:#}"))),
+        Err(error) => Err(Failure::Permanent(format!("the agent has no place for modules: {error:#}"))),
     };
     let fetcher = Arc::new(fetcher);
     let fetch = move |source: Arc<ModuleSource>| {

@@ -63,7 +63,7 @@ pub fn start(
     });
     let gauge = status.get_or_create_owned(&Named { name: election.lease.clone() });
     gauge.set(0);
-    let voice = Voice { leads, gauge };
+    let voice = LeaderStatus { leads, gauge };
     // Essential, because if this task died, the replica would consider itself the leader forever.
     tasks.essential("the election of the leader", async move {
         if election.disabled {
@@ -78,12 +78,12 @@ pub fn start(
 }
 
 /// Publishes whether we lead, to a channel and a gauge.
-struct Voice {
+struct LeaderStatus {
     leads: Sender<bool>,
     gauge: Gauge<i64, AtomicI64>,
 }
 
-impl Voice {
+impl LeaderStatus {
     fn say(&self, leads: bool) {
         self.gauge.set(i64::from(leads));
         self.leads.send_replace(leads);
@@ -99,11 +99,11 @@ struct Candidate {
     lease: Option<Lease>,
     /// The last error, so that it is logged only once.
     trouble: Option<String>,
-    voice: Voice,
+    voice: LeaderStatus,
 }
 
 impl Candidate {
-    fn new(client: Client, election: Election, voice: Voice) -> Self {
+    fn new(client: Client, election: Election, voice: LeaderStatus) -> Self {
         Self {
             leases: Api::namespaced(client, &election.namespace),
             elector: Elector::new(&election.identity, election.lease_duration),

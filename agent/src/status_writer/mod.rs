@@ -25,7 +25,7 @@ use tracing::{error, info};
 
 use crate::metrics::Metrics;
 use crate::program::waiting::{changed, sleep_until};
-use crate::provider::kube::Seen;
+use crate::provider::kube::StatusCache;
 use crate::translation::Latest;
 use inputs::Inputs;
 use metrics::StatusMetrics;
@@ -50,7 +50,7 @@ pub struct StatusWriter {
     /// The live status of fleets.
     pub live: Receiver<Option<Arc<LiveFleets>>>,
     /// The statuses objects have in the cluster, as our watches know them.
-    pub seen: Seen,
+    pub seen: StatusCache,
     /// The agent's metrics.
     pub metrics: Metrics,
 }

@@ -14,7 +14,7 @@ use super::inputs::Inputs;
 use super::metrics::{Counted, StatusMetrics};
 use super::queue::End;
 use super::store::{Refusal, Store, Stored};
-use crate::provider::kube::Seen;
+use crate::provider::kube::StatusCache;
 
 /// How often a conflicting write is tried again at once.
 const ATTEMPTS: usize = 5;
@@ -23,7 +23,7 @@ const ATTEMPTS: usize = 5;
 #[derive(Clone)]
 pub(super) struct Settler {
     pub(super) store: Store,
-    pub(super) seen: Seen,
+    pub(super) seen: StatusCache,
     pub(super) metrics: StatusMetrics,
     /// The `resourceVersion` of each of our writes, kept until the watch delivers it.
     pub(super) echoes: Arc<Mutex<HashMap<Subject, String>>>,

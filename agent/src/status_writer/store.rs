@@ -9,7 +9,7 @@ use kube::core::{Request, Status, request};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::provider::kube::Seen;
+use crate::provider::kube::StatusCache;
 
 /// The field manager of our writes.
 const FIELD_MANAGER: &str = "envoy-gateway";
@@ -48,7 +48,7 @@ pub(super) enum Refusal {
 #[derive(Clone)]
 pub(super) struct Store {
     pub(super) client: Client,
-    pub(super) seen: Seen,
+    pub(super) seen: StatusCache,
 }
 
 impl Store {
@@ -187,7 +187,7 @@ mod tests {
                 Ok::<_, Infallible>(response)
             }
         };
-        let seen = Seen::default();
+        let seen = StatusCache::default();
         seen.watched_in("TCPRoute", "v1alpha2");
         Store { client: Client::new(tower::service_fn(answer), "default"), seen }
     }

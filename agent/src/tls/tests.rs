@@ -18,11 +18,11 @@ use tonic::transport::server::Connected as _;
 use super::client::{Identity, Trust, authorities, client};
 use super::incoming::{OPENINGS, incoming, open};
 use super::material::{Peers, certificates, keep_fresh};
-use crate::certificates::authority::{Fresh, Holder, Pair, Place};
+use crate::certificates::authority::{GeneratedCertificates, Holder, Pair, Place};
 
-fn fresh() -> Fresh {
+fn fresh() -> GeneratedCertificates {
     let place = Place { namespace: "eg".into(), dns_domain: "cluster.local".into(), local: false };
-    Fresh::make(&place, SystemTime::now()).unwrap()
+    GeneratedCertificates::make(&place, SystemTime::now()).unwrap()
 }
 
 fn write(directory: &Path, pair: &Pair, authorities: &str) {

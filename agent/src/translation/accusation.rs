@@ -19,7 +19,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::quarantine::{Accused, Verdict, can_be_marked, spec_of};
+use super::quarantine::{Suspect, Verdict, can_be_marked, spec_of};
 use super::{Latest, Translated};
 use crate::xds::ledger::{Ledger, RejectedResource};
 
@@ -170,13 +170,13 @@ fn is_taken(ledger: &Ledger, translation: &Before) -> bool {
 }
 
 /// The object that caused a rejection, or the candidates of which at least one did; empty if that can't be determined.
-fn accused(before: &VecDeque<Before>, ledger: &Ledger, outcome: &Outcome, refused: &Refused) -> Vec<Accused> {
+fn accused(before: &VecDeque<Before>, ledger: &Ledger, outcome: &Outcome, refused: &Refused) -> Vec<Suspect> {
     // A rejected version may be served more than once: consider only its latest unbroken run.
     let first = before.iter().rposition(|it| !refused.is_in(it)).map_or(0, |other| other + 1);
     let taken = last_taken(before, first, &versions_taken(ledger, refused), refused);
     let accuse = |(kind, key, path): (ObjectKind, ObjectKey, String)| {
         let object = outcome.resources.get(kind.names().kind, &key)?;
-        let accused = Accused {
+        let accused = Suspect {
             ir_key: Arc::clone(&refused.ir_key),
             spec: spec_of(&object)?,
             as_taken: taken.and_then(|taken| taken.resources.get(kind.names().kind, &key)),

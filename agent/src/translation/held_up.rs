@@ -11,11 +11,11 @@ use tracing::warn;
 
 /// The objects of the previous translation.
 #[derive(Debug, Default)]
-pub(crate) struct HeldUp {
+pub(crate) struct RetainedProxies {
     last: Resources,
 }
 
-impl HeldUp {
+impl RetainedProxies {
     /// Restores to `resources` the deleted EnvoyProxies that are still referenced, with a deletion timestamp, as if a
     /// finalizer held them.
     pub(crate) fn hold(&mut self, resources: &mut Resources) {
@@ -91,7 +91,8 @@ mod tests {
 
     /// What becomes of these sets of objects, one after the other.
     fn last_of(steps: Vec<Vec<AnyObject>>, config: &Config) -> Outcome {
-        let (mut held, mut cache, mut outcome) = (HeldUp::default(), pipeline::Cache::default(), Outcome::default());
+        let (mut held, mut cache, mut outcome) =
+            (RetainedProxies::default(), pipeline::Cache::default(), Outcome::default());
         for objects in steps {
             let mut resources: Resources = objects.into_iter().collect();
             held.hold(&mut resources);

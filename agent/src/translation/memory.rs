@@ -24,7 +24,7 @@ use tokio::sync::watch;
 use tracing::{debug, warn};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::quarantine::Accused;
+use super::quarantine::Suspect;
 use crate::cluster::watching;
 use crate::program::private_files::replace;
 use crate::program::tasks::Tasks;
@@ -37,7 +37,7 @@ const AGAIN: Duration = Duration::from_secs(10);
 
 /// Where the quarantine is persisted.
 #[derive(Default)]
-pub enum RefusalMemory {
+pub enum QuarantineStore {
     /// Nowhere: a new agent has to find the rejected objects again.
     #[default]
     Nowhere,
@@ -51,9 +51,9 @@ pub enum RefusalMemory {
 #[derive(Debug)]
 pub struct Remembered {
     /// The objects quarantined by an earlier agent or another replica.
-    pub known: watch::Receiver<Arc<[Accused]>>,
+    pub known: watch::Receiver<Arc<[Suspect]>>,
     /// The objects quarantined by this agent.
-    pub held: watch::Sender<Arc<[Accused]>>,
+    pub held: watch::Sender<Arc<[Suspect]>>,
 }
 
 /// The persisted form of a quarantined object.
@@ -74,7 +74,7 @@ struct Record {
     served_as: Option<Value>,
 }
 
-impl RefusalMemory {
+impl QuarantineStore {
     /// Starts persisting the quarantine, as one of `tasks`.
     #[must_use]
     pub fn start(self, tasks: &Tasks) -> Remembered {
@@ -96,7 +96,7 @@ impl RefusalMemory {
 }
 
 /// Loads the quarantine that an earlier agent saved in the folder.
-fn read_file(folder: &Path) -> Arc<[Accused]> {
+fn read_file(folder: &Path) -> Arc<[Suspect]> {
     let Ok(text) = std::fs::read(folder.join(FILE)) else { return Arc::default() };
     let records: Vec<Record> = serde_json::from_slice(&text).unwrap_or_else(|error| {
         warn!(%error, "{} can't be read: what proxies refuse is found out anew", folder.join(FILE).display());
@@ -106,7 +106,7 @@ fn read_file(folder: &Path) -> Arc<[Accused]> {
 }
 
 /// Writes the quarantine to the file whenever it changes.
-async fn keep(folder: PathBuf, mut held: watch::Receiver<Arc<[Accused]>>) {
+async fn keep(folder: PathBuf, mut held: watch::Receiver<Arc<[Suspect]>>) {
     loop {
         changed(&mut held).await;
         let records: Vec<Record> = held.borrow_and_update().iter().map(Record::of).collect();
@@ -118,7 +118,7 @@ async fn keep(folder: PathBuf, mut held: watch::Receiver<Arc<[Accused]>>) {
 }
 
 /// Syncs the quarantine with other agents through the ConfigMap.
-async fn share(maps: Api<ConfigMap>, mut held: watch::Receiver<Arc<[Accused]>>, tell: watch::Sender<Arc<[Accused]>>) {
+async fn share(maps: Api<ConfigMap>, mut held: watch::Receiver<Arc<[Suspect]>>, tell: watch::Sender<Arc<[Suspect]>>) {
     let named = watching::config().fields(&format!("metadata.name={REFUSED_CONFIG_MAP}"));
     let mut events = pin!(watching::follow(maps.clone(), named));
     let mut told = BTreeMap::new();
@@ -147,15 +147,15 @@ async fn share(maps: Api<ConfigMap>, mut held: watch::Receiver<Arc<[Accused]>>, 
 }
 
 /// The quarantined objects in the ConfigMap.
-fn read_map(map: ConfigMap) -> Arc<[Accused]> {
+fn read_map(map: ConfigMap) -> Arc<[Suspect]> {
     let records = map.data.into_iter().flatten().filter_map(|(_, text)| serde_json::from_str::<Record>(&text).ok());
     records.filter_map(Record::accused).collect()
 }
 
 /// The ConfigMap entries for the quarantined objects. Secrets are left out, since the ConfigMap's readers may not be
 /// allowed to read them.
-fn entries(held: &[Accused]) -> BTreeMap<String, String> {
-    let entry = |accused: &Accused| {
+fn entries(held: &[Suspect]) -> BTreeMap<String, String> {
+    let entry = |accused: &Suspect| {
         let kind = accused.kind.names().kind;
         let name = format!("{kind}.{:016x}", xxh3_64(accused.key.to_string().as_bytes()));
         Some((name, serde_json::to_string_pretty(&Record::of(accused)).ok()?))
@@ -192,8 +192,8 @@ async fn write(maps: &Api<ConfigMap>, changes: &BTreeMap<String, Option<String>>
 }
 
 impl Record {
-    fn of(accused: &Accused) -> Self {
-        let Accused { ir_key, kind, key, spec, as_taken, refusal: Refusal { path, message } } = accused;
+    fn of(accused: &Suspect) -> Self {
+        let Suspect { ir_key, kind, key, spec, as_taken, refusal: Refusal { path, message } } = accused;
         Self {
             fleet: Arc::clone(ir_key),
             kind: kind.names().kind.to_owned(),
@@ -207,11 +207,11 @@ impl Record {
     }
 
     /// The quarantine entry, if this agent can decode the object and hold it back.
-    fn accused(self) -> Option<Accused> {
+    fn accused(self) -> Option<Suspect> {
         let Self { fleet, kind, namespace, name, field, message, spec, served_as } = self;
         let kind = ObjectKind::named(&kind)?;
         let as_taken = served_as.map(|manifest| decode::object(kind, &manifest)).transpose().ok()?;
-        let accused = Accused {
+        let accused = Suspect {
             ir_key: fleet,
             kind,
             key: ObjectKey::new(&namespace, &name),
@@ -268,7 +268,7 @@ mod tests {
         (StatusCode::OK, answer.to_string())
     }
 
-    fn accused(name: &str) -> Accused {
+    fn accused(name: &str) -> Suspect {
         let object = |path: &str| {
             let sink = json!({"sinks": [{"type": "File", "file": {"path": path}}]});
             let spec = json!({"telemetry": {"accessLog": {"settings": [sink]}}});
@@ -276,7 +276,7 @@ mod tests {
             decode::object(ObjectKind::EnvoyProxy, &manifest).unwrap()
         };
         let (now, taken): (AnyObject, _) = (object("/no/such"), object("/dev/stdout"));
-        Accused {
+        Suspect {
             ir_key: "infra/edge".into(),
             kind: ObjectKind::EnvoyProxy,
             key: now.key(),
@@ -296,7 +296,7 @@ mod tests {
         tokio::spawn(axum::serve(listener, app).into_future());
         let client = Client::try_from(kube::Config::new(url)).unwrap();
         let tasks = Tasks::new(CancellationToken::new());
-        let start = || RefusalMemory::Cluster(client.clone(), "gw".to_owned()).start(&tasks);
+        let start = || QuarantineStore::Cluster(client.clone(), "gw".to_owned()).start(&tasks);
         let written = async |count: usize| {
             let count_now = || {
                 let stored = stored.lock().unwrap_or_else(PoisonError::into_inner);
@@ -322,7 +322,7 @@ mod tests {
 
     #[test]
     fn who_may_read_a_config_map_reads_no_secrets() {
-        let secret = Accused { kind: Secret::ROW, ..accused("a") };
+        let secret = Suspect { kind: Secret::ROW, ..accused("a") };
         assert_eq!(entries(&[secret]), BTreeMap::new());
     }
 
@@ -330,7 +330,7 @@ mod tests {
     async fn the_next_agent_on_a_host_finds_what_this_one_leaves() {
         let folder = tempfile::tempdir().unwrap();
         let tasks = Tasks::new(CancellationToken::new());
-        let start = || RefusalMemory::Folder(folder.path().to_owned()).start(&tasks);
+        let start = || QuarantineStore::Folder(folder.path().to_owned()).start(&tasks);
         let first = start();
         assert_eq!(**first.known.borrow(), []);
         first.held.send_replace([accused("a")].into());

@@ -18,7 +18,7 @@ use crate::infra::host::ports::Ports;
 use crate::metrics::Metrics;
 use crate::program::waiting::changed;
 use crate::provider::Loaded;
-use crate::translation::held_up::HeldUp;
+use crate::translation::held_up::RetainedProxies;
 use crate::translation::journal::Journal;
 use crate::translation::memory::Remembered;
 use crate::translation::quarantine::{Quarantine, Verdict};
@@ -136,7 +136,7 @@ pub async fn run(
     readers: Readers,
     stop: CancellationToken,
 ) {
-    let (mut held_up, mut quarantine) = (HeldUp::default(), Quarantine::default());
+    let (mut held_up, mut quarantine) = (RetainedProxies::default(), Quarantine::default());
     quarantine.recall(&known.borrow_and_update());
     let mut seen = SystemTime::now();
     let answered_by = Instant::now() + FIRST_ANSWERS;

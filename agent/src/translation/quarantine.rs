@@ -16,7 +16,7 @@ use tracing::{info, warn};
 
 /// An object blamed for a NACK, and the reason.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Accused {
+pub struct Suspect {
     /// The fleet whose proxies refuse it.
     pub ir_key: Arc<str>,
     /// Its kind.
@@ -35,12 +35,12 @@ pub struct Accused {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Verdict {
     /// At least one of these objects caused a NACK.
-    Refused(Vec<Accused>),
+    Refused(Vec<Suspect>),
     /// The current bisection step was ACKed: the withheld objects are tried next.
     Taken,
 }
 
-impl Accused {
+impl Suspect {
     /// Whether the object can be quarantined: it can be marked as rejected, or has an accepted version to fall back to.
     pub(super) fn can_be_held_back(&self) -> bool {
         can_be_marked(self.kind) || self.as_taken.is_some()
@@ -62,14 +62,14 @@ impl Accused {
 /// The quarantined objects.
 #[derive(Debug, Default)]
 pub(super) struct Quarantine {
-    held: BTreeMap<(ObjectKind, ObjectKey), Accused>,
+    held: BTreeMap<(ObjectKind, ObjectKey), Suspect>,
     /// A stack of groups withheld during bisection until the other candidates are ACKed. The last group is tried next.
-    waiting: Vec<Vec<Accused>>,
+    waiting: Vec<Vec<Suspect>>,
 }
 
 impl Quarantine {
     /// Quarantines a single object. Of several candidates it withholds half, to find the rejected one by bisection.
-    pub(super) fn add(&mut self, mut accused: Vec<Accused>) {
+    pub(super) fn add(&mut self, mut accused: Vec<Suspect>) {
         match accused.pop() {
             Some(only) if accused.is_empty() => self.hold(only),
             Some(last) => {
@@ -86,8 +86,8 @@ impl Quarantine {
     }
 
     /// Quarantines an object. If it is rejected again while quarantined, it loses all its rules.
-    fn hold(&mut self, mut accused: Accused) {
-        let Accused { ir_key, kind, key, spec, as_taken: _, refusal } = &mut accused;
+    fn hold(&mut self, mut accused: Suspect) {
+        let Suspect { ir_key, kind, key, spec, as_taken: _, refusal } = &mut accused;
         let place = (*kind, key.clone());
         if self.held.get(&place).is_some_and(|held| held.spec == *spec) {
             "spec".clone_into(&mut refusal.path);
@@ -98,14 +98,14 @@ impl Quarantine {
     }
 
     /// Adds the objects quarantined by other or earlier agents. Those that have changed since are released by `mark`.
-    pub(super) fn recall(&mut self, known: &[Accused]) {
+    pub(super) fn recall(&mut self, known: &[Suspect]) {
         for accused in known {
             self.held.entry((accused.kind, accused.key.clone())).or_insert_with(|| accused.clone());
         }
     }
 
     /// The quarantined objects.
-    pub(super) fn held(&self) -> Arc<[Accused]> {
+    pub(super) fn held(&self) -> Arc<[Suspect]> {
         self.held.values().cloned().collect()
     }
 
@@ -151,7 +151,7 @@ impl Quarantine {
 
 /// The half of the candidates to withhold until the others are ACKed. It excludes policies where possible, since their
 /// targets would fail closed meanwhile.
-fn second_half(mut accused: Vec<Accused>) -> Vec<Accused> {
+fn second_half(mut accused: Vec<Suspect>) -> Vec<Suspect> {
     accused.sort_by_key(|accused| !is_policy(accused.kind));
     let policies = accused.iter().filter(|accused| is_policy(accused.kind)).count();
     let half = if (1..accused.len()).contains(&policies) { policies } else { accused.len() / 2 };
@@ -227,11 +227,11 @@ spec:
         decode::manifests("test", manifests).objects.into_iter().map(|found| found.object).collect()
     }
 
-    fn accused(resources: &Resources, path: &str) -> Accused {
+    fn accused(resources: &Resources, path: &str) -> Suspect {
         let key = ObjectKey::new("shop", "cart");
         let spec = resources.get("HTTPRoute", &key).and_then(|route| spec_of(&route)).unwrap();
         let refusal = Refusal { path: path.to_owned(), message: "no".to_owned() };
-        Accused { ir_key: "shop/edge".into(), kind: ObjectKind::HttpRoute, key, spec, as_taken: None, refusal }
+        Suspect { ir_key: "shop/edge".into(), kind: ObjectKind::HttpRoute, key, spec, as_taken: None, refusal }
     }
 
     /// For each route that is served: its prefix, and whether it answers 500.

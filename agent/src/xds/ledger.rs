@@ -39,7 +39,7 @@ pub struct TypeDelivery {
     /// Changes that are not sent yet.
     pub held: Vec<HeldBack>,
     /// The timing of the last responses, oldest first.
-    pub passages: VecDeque<Passage>,
+    pub passages: VecDeque<ResponseTiming>,
 }
 
 /// How many responses of one type are remembered for a proxy.
@@ -47,7 +47,7 @@ const PASSAGES: usize = 16;
 
 /// When one response was sent and ACKed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Passage {
+pub struct ResponseTiming {
     /// The version of the type.
     pub version: String,
     /// When it was sent.
@@ -59,7 +59,7 @@ pub struct Passage {
 impl TypeDelivery {
     /// Notes that a response went out.
     pub fn send(&mut self, sent: Sent) {
-        self.pass(Passage { version: sent.version.clone(), sent: sent.at, acknowledged: None });
+        self.pass(ResponseTiming { version: sent.version.clone(), sent: sent.at, acknowledged: None });
         self.sent = Some(sent);
     }
 
@@ -68,12 +68,12 @@ impl TypeDelivery {
         let answered = self.passages.iter_mut().find(|it| it.version == version && it.acknowledged.is_none());
         match answered {
             Some(passage) => passage.acknowledged = Some(at),
-            None => self.pass(Passage { version: version.clone(), sent: at, acknowledged: Some(at) }),
+            None => self.pass(ResponseTiming { version: version.clone(), sent: at, acknowledged: Some(at) }),
         }
         self.acknowledged = Some(Acknowledged { version, at });
     }
 
-    fn pass(&mut self, passage: Passage) {
+    fn pass(&mut self, passage: ResponseTiming) {
         if self.passages.len() == PASSAGES {
             self.passages.pop_front();
         }
@@ -151,7 +151,7 @@ struct Streams {
 
 /// A handle to one stream's ledger entry. Dropping it removes the entry.
 #[derive(Debug)]
-pub struct Page {
+pub struct StreamEntry {
     ledger: Ledger,
     stream: u64,
 }
@@ -165,7 +165,7 @@ impl Ledger {
 
     /// A proxy opened a stream.
     #[must_use]
-    pub fn connect(&self, node: NodeIdentity, delta: bool, at: SystemTime) -> Page {
+    pub fn connect(&self, node: NodeIdentity, delta: bool, at: SystemTime) -> StreamEntry {
         let stream = self.with(|streams| {
             let stream = streams.next;
             streams.next = stream.wrapping_add(1);
@@ -173,7 +173,7 @@ impl Ledger {
             streams.open.insert(stream, delivery);
             stream
         });
-        Page { ledger: self.clone(), stream }
+        StreamEntry { ledger: self.clone(), stream }
     }
 
     /// All connected proxies, by IR key, then node id. Several streams of one proxy are one entry.
@@ -221,7 +221,7 @@ impl NodeDelivery {
     }
 }
 
-impl Page {
+impl StreamEntry {
     /// Updates the stream's entry for `kind`.
     pub fn of(&self, kind: ResourceType, write: impl FnOnce(&mut TypeDelivery)) {
         self.with(|delivery| write(delivery.types.entry(kind).or_default()));
@@ -247,7 +247,7 @@ impl Page {
     }
 }
 
-impl Drop for Page {
+impl Drop for StreamEntry {
     fn drop(&mut self) {
         self.ledger.with(|streams| streams.open.remove(&self.stream));
     }

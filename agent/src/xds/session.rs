@@ -18,7 +18,7 @@ use tonic::metadata::MetadataMap;
 
 use super::authentication::Authentication;
 use super::cache::{Follower, SnapshotCache};
-use super::ledger::{HeldBack, Ledger, Page, RejectedResource, Rejection, Sent};
+use super::ledger::{HeldBack, Ledger, RejectedResource, Rejection, Sent, StreamEntry};
 use super::metrics::XdsMetrics;
 use super::node::NodeIdentity;
 use crate::program::waiting::{about, sleep_until};
@@ -193,7 +193,7 @@ struct Session<R> {
     stream: Stream,
     node: NodeIdentity,
     only: Option<ResourceType>,
-    page: Page,
+    page: StreamEntry,
     metrics: XdsMetrics,
     opened: Instant,
     /// The held changes last written to the ledger, so that it is written only when they change.

@@ -35,7 +35,7 @@ use crate::bundle::{
     ABOUT, BOOTSTRAPS, CONFIGURATION, GRAPH, HELD, LEVELS, LOGS, OBJECTS, PROXIES, REPORTS, SERVED, STATUS, TRAFFIC,
     VERSION,
 };
-use crate::client::{Live, Way};
+use crate::client::{AgentLocation, Live};
 use crate::cluster::{self, Cluster};
 use crate::exit::{Exit, Failure, Outcome};
 use crate::input::Reader;
@@ -83,7 +83,7 @@ pub fn run(asked: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
             objects.found.iter().filter_map(|found| Some((found.object.row(), found.object.manifest().ok()?)));
         made.objects(objects.collect());
         made.document(CONFIGURATION, Ok(&*configuration.file));
-    } else if let Way::Cluster { namespace } = live.way() {
+    } else if let AgentLocation::Cluster { namespace } = live.way() {
         printer.note("reading the cluster's objects");
         cluster::block_on(async {
             of_cluster(&Cluster::connect(&agent.connection).await?, namespace, &mut made).await;

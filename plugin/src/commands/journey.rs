@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use gateway_shared::explain::question::Kind;
-use gateway_shared::trace::journey::{Journey, Travelled};
+use gateway_shared::trace::journey::{Journey, Propagation};
 
 use crate::args::output::{Document, Format};
 use crate::args::selection::Namespace;
@@ -84,7 +84,7 @@ impl Before {
 
     /// Whether `change` is newer. Any of several agents may respond, each with its own timestamp for the same change,
     /// so only the generation is comparable between them.
-    fn is_older_than(&self, change: &Travelled) -> bool {
+    fn is_older_than(&self, change: &Propagation) -> bool {
         let is_same =
             change.generation.is_some() && change.generation == self.generation && change.removal == self.removal;
         !is_same && (change.generation > self.generation || seen(change) > Some(self.seen))
@@ -92,12 +92,12 @@ impl Before {
 }
 
 /// When the agent saw the change.
-fn seen(change: &Travelled) -> Option<u64> {
+fn seen(change: &Propagation) -> Option<u64> {
     change.steps.iter().find(|step| step.name == "seen")?.at
 }
 
 /// Describes the first step that a change hasn't completed.
-fn on_its_way(change: &Travelled) -> String {
+fn on_its_way(change: &Propagation) -> String {
     let next = change.steps.iter().find(|step| !step.done);
     next.map(|step| format!("{}: {}", step.name, step.note)).unwrap_or_default()
 }
@@ -126,7 +126,7 @@ mod tests {
 
     use super::*;
 
-    fn change(generation: Option<i64>, removal: bool, seen: u64) -> Travelled {
+    fn change(generation: Option<i64>, removal: bool, seen: u64) -> Propagation {
         let step = Step {
             name: "seen".to_owned(),
             done: true,
@@ -135,10 +135,10 @@ mod tests {
             note: String::new(),
             slowest: false,
         };
-        Travelled { generation, removal, steps: vec![step], proxies: Vec::new(), arrived: true, rejected: false }
+        Propagation { generation, removal, steps: vec![step], proxies: Vec::new(), arrived: true, rejected: false }
     }
 
-    fn after(changes: Vec<Travelled>) -> Before {
+    fn after(changes: Vec<Propagation>) -> Before {
         let object = Subject {
             kind: "HTTPRoute".to_owned(),
             namespace: "shop".to_owned(),

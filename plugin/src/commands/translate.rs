@@ -159,7 +159,7 @@ fn translated(
     for (key, ir) in fleets {
         let place = key.as_ref().map(|key| format!("{key}: ")).unwrap_or_default();
         let draft = xds::translate(ir, &options, &mut xds::Cache::default());
-        match draft.map(|draft| draft.finish(&options, &Answers::new(), &mut xds::Judged::default())) {
+        match draft.map(|draft| draft.finish(&options, &Answers::new(), &mut xds::ValidationCache::default())) {
             Ok(xds::Translated { table, problems, patched, heard }) => {
                 lacking(&place, &heard.open, printer);
                 let policies = ir.envoy_patch_policies.iter().map(|policy| &policy.status);

@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::args::output::Format;
 use crate::args::source::Agent;
 use crate::args::version::Version as Asked;
-use crate::client::{Live, Way, runs_here};
+use crate::client::{AgentLocation, Live, runs_here};
 use crate::cluster::{self, Cluster};
 use crate::exit::{Exit, Failure, Outcome};
 use crate::installation::facts::{self, Definition, EXTENSIONS, GATEWAY_API};
@@ -70,7 +70,7 @@ pub fn run(asked: &Asked, printer: &mut Printer<'_>) -> Outcome {
 fn ask(agent: &Agent, found: &mut Found, printer: &mut Printer<'_>) -> bool {
     let Some(live) = known("agent", Live::new(agent), printer) else { return false };
     let mut is_complete = true;
-    if matches!(live.way(), Way::Cluster { .. }) {
+    if matches!(live.way(), AgentLocation::Cluster { .. }) {
         // The agent is reached through the API server.
         let Some((kubernetes, definitions)) = known("cluster", of_cluster(agent), printer) else { return false };
         found.kubernetes = Some(kubernetes);

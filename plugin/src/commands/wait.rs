@@ -14,7 +14,7 @@ use crate::args::connection::Connection;
 use crate::args::output::Format;
 use crate::args::selection::targets;
 use crate::args::wait::{Goal, Wait};
-use crate::client::{Live, Way};
+use crate::client::{AgentLocation, Live};
 use crate::cluster::{self, Cluster};
 use crate::commands::explain::{print, questions};
 use crate::exit::{Exit, Failure, Outcome};
@@ -51,14 +51,14 @@ pub fn run(asked: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
         return Ok(Exit::Fine);
     }
     let generations = match live.way() {
-        Way::Cluster { .. } => cluster::block_on(generations(&agent.connection, &questions))?,
-        Way::Recorded(name) => {
+        AgentLocation::Cluster { .. } => cluster::block_on(generations(&agent.connection, &questions))?,
+        AgentLocation::Recorded(name) => {
             return Err(Failure::new(
                 Exit::Usage,
                 format!("nothing changes in {name}, so there is nothing to wait for"),
             ));
         }
-        Way::Address(_) | Way::Local => {
+        AgentLocation::Address(_) | AgentLocation::Local => {
             std::thread::sleep(READ);
             vec![None; questions.len()]
         }
@@ -69,13 +69,13 @@ pub fn run(asked: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     let mut running = Running::start(word(*goal));
     let mut before = Vec::new();
     loop {
-        let standings: Vec<Standing> = known
+        let standings: Vec<Progress> = known
             .iter()
             .zip(&questions)
             .zip(&generations)
             .map(|((report, question), generation)| standing(report, question.kind, *generation, *goal))
             .collect();
-        if standings.iter().all(|standing| *standing == Standing::There) {
+        if standings.iter().all(|standing| *standing == Progress::There) {
             let after = started.elapsed().as_secs_f32();
             running.end(Mark::Yes, &format!("{0} of {0}, after {after:.1} s", standings.len()), printer);
             // For the table formats, the line above is enough.
@@ -84,7 +84,7 @@ pub fn run(asked: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
             }
             return Ok(Exit::Fine);
         }
-        let wrong = standings.contains(&Standing::Wrong);
+        let wrong = standings.contains(&Progress::Wrong);
         wrong_since = if wrong { wrong_since.or_else(|| Some(Instant::now())) } else { None };
         let given_up = wrong_since.is_some_and(|since| since.elapsed() >= SETTLED);
         let late = !timeout.is_zero() && started.elapsed() >= *timeout;
@@ -95,7 +95,7 @@ pub fn run(asked: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
                 format!("not within {timeout:?}")
             };
             running.end(Mark::No, &how, printer);
-            let missing = standings.iter().zip(known).filter(|(standing, _)| **standing != Standing::There);
+            let missing = standings.iter().zip(known).filter(|(standing, _)| **standing != Progress::There);
             print(&missing.map(|(_, report)| report).collect::<Vec<_>>(), *output, printer)?;
             return Ok(if given_up { Exit::Problem } else { Exit::TimedOut });
         }
@@ -114,7 +114,7 @@ pub fn run(asked: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
 
 /// The progress of one object.
 #[derive(Clone, Debug)]
-enum Standing {
+enum Progress {
     /// It has reached the goal.
     There,
     /// Pending in this layer, for this reason.
@@ -124,7 +124,7 @@ enum Standing {
 }
 
 /// Equal if the object has made no progress. Ages in the reason are ignored.
-impl PartialEq for Standing {
+impl PartialEq for Progress {
     fn eq(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Coming(here, why), Self::Coming(there, so)) => {
@@ -145,11 +145,11 @@ fn without_ages(text: &str) -> Vec<&str> {
 }
 
 /// Derives the object's progress from `report`. `generation` is its current generation.
-fn standing(report: &Report, kind: Kind, generation: Option<i64>, goal: Goal) -> Standing {
+fn standing(report: &Report, kind: Kind, generation: Option<i64>, goal: Goal) -> Progress {
     if let (Some(wanted), seen) = (generation, report.object.generation)
         && seen.is_none_or(|seen| seen < wanted)
     {
-        return Standing::Coming(LayerName::Attachment, format!("the agent hasn't seen generation {wanted} yet"));
+        return Progress::Coming(LayerName::Attachment, format!("the agent hasn't seen generation {wanted} yet"));
     }
     let last = match goal {
         // A policy or a GatewayClass has no xDS resources of its own.
@@ -161,11 +161,11 @@ fn standing(report: &Report, kind: Kind, generation: Option<i64>, goal: Goal) ->
     };
     let mut layers = report.layers.iter().filter(|layer| layer.name <= last);
     match layers.find(|layer| layer.verdict != Verdict::Yes) {
-        None => Standing::There,
-        Some(layer) if layer.verdict == Verdict::No && !passes(layer) => Standing::Wrong,
+        None => Progress::There,
+        Some(layer) if layer.verdict == Verdict::No && !passes(layer) => Progress::Wrong,
         Some(layer) => {
             let why = layer.summary.strip_prefix("unknown, because ").unwrap_or(&layer.summary);
-            Standing::Coming(layer.name, why.to_owned())
+            Progress::Coming(layer.name, why.to_owned())
         }
     }
 }
@@ -187,12 +187,12 @@ const fn word(goal: Goal) -> &'static str {
 }
 
 /// `2 of 3; HTTPRoute shop/checkout: delivery: …`.
-fn how_it_goes(standings: &[Standing], reports: &[Report]) -> String {
-    let there = standings.iter().filter(|standing| **standing == Standing::There).count();
+fn how_it_goes(standings: &[Progress], reports: &[Report]) -> String {
+    let there = standings.iter().filter(|standing| **standing == Progress::There).count();
     let waiting = standings.iter().zip(reports).find_map(|(standing, report)| match standing {
-        Standing::There => None,
-        Standing::Coming(layer, why) => Some(format!("{}: {}: {why}", report.object, layer.label())),
-        Standing::Wrong => report.first_broken().map(|layer| format!("{}: {}", report.object, layer.summary)),
+        Progress::There => None,
+        Progress::Coming(layer, why) => Some(format!("{}: {}: {why}", report.object, layer.label())),
+        Progress::Wrong => report.first_broken().map(|layer| format!("{}: {}", report.object, layer.summary)),
     });
     format!("{there} of {}; {}", standings.len(), waiting.unwrap_or_default())
 }
@@ -279,8 +279,8 @@ mod tests {
                 Goal::Acked,
             )
         };
-        assert_eq!(of(6), Standing::There);
-        assert!(matches!(of(7), Standing::Coming(_, why) if why == "the agent hasn't seen generation 7 yet"));
+        assert_eq!(of(6), Progress::There);
+        assert!(matches!(of(7), Progress::Coming(_, why) if why == "the agent hasn't seen generation 7 yet"));
     }
 
     #[test]
@@ -291,26 +291,26 @@ mod tests {
         };
         let of = |definition, goal| standing(&report(definition), Kind::Route(RouteKind::Http), None, goal);
         let passing = of(findings::NO_PROXY, Goal::Acked);
-        assert!(matches!(passing, Standing::Coming(LayerName::Delivery, why) if why == "so it is"));
-        assert_eq!(of(findings::REJECTED, Goal::Acked), Standing::Wrong);
-        assert_eq!(of(findings::REJECTED, Goal::Programmed), Standing::There);
+        assert!(matches!(passing, Progress::Coming(LayerName::Delivery, why) if why == "so it is"));
+        assert_eq!(of(findings::REJECTED, Goal::Acked), Progress::Wrong);
+        assert_eq!(of(findings::REJECTED, Goal::Programmed), Progress::There);
     }
 
     #[test]
     fn how_it_goes_is_a_count_and_what_is_waited_for() {
         let reports = [report(1, Vec::new()), report(1, Vec::new())];
-        let coming = Standing::Coming(LayerName::Delivery, "2 of 3 proxies have the latest".to_owned());
-        let told = how_it_goes(&[Standing::There, coming], &reports);
+        let coming = Progress::Coming(LayerName::Delivery, "2 of 3 proxies have the latest".to_owned());
+        let told = how_it_goes(&[Progress::There, coming], &reports);
         assert_eq!(told, "1 of 2; HTTPRoute shop/checkout: delivery: 2 of 3 proxies have the latest");
         check_wide("wait", |style| line(&style.painted_sign(Mark::NotReached), word(Goal::Serving), &told) + "\n");
     }
 
     #[test]
     fn a_count_that_moves_is_told_and_an_age_is_not() {
-        let coming = |why: &str| Standing::Coming(LayerName::Delivery, why.to_owned());
+        let coming = |why: &str| Progress::Coming(LayerName::Delivery, why.to_owned());
         assert_ne!(coming("1 of 3 proxies have the latest"), coming("2 of 3 proxies have the latest"));
         assert_eq!(coming("not ready for 40 s, as before"), coming("not ready for 41 s, as before"));
-        assert_ne!(coming("not ready"), Standing::Coming(LayerName::Warming, "not ready".to_owned()));
+        assert_ne!(coming("not ready"), Progress::Coming(LayerName::Warming, "not ready".to_owned()));
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Renders how changes propagated, as a small timeline per change.
 
 use gateway_shared::api::kubernetes::metadata::Timestamp;
-use gateway_shared::trace::journey::{Journey, Reached, Step, Travelled};
+use gateway_shared::trace::journey::{Journey, Propagation, Reached, Step};
 
 use super::style::{Mark, Style, Tone};
 use super::text::width;
@@ -23,8 +23,8 @@ pub fn journey(journey: &Journey, style: &Style, wide: bool) -> String {
 
 /// One change: a line for each step, with how long it took; with `wide` a line for each proxy, too.
 #[must_use]
-pub fn of_change(change: &Travelled, style: &Style, wide: bool) -> String {
-    let Travelled { generation, removal, steps, proxies, arrived, rejected } = change;
+pub fn of_change(change: &Propagation, style: &Style, wide: bool) -> String {
+    let Propagation { generation, removal, steps, proxies, arrived, rejected } = change;
     let what = match (removal, generation) {
         (true, _) => "removed".to_owned(),
         (false, Some(generation)) => format!("generation {generation}"),
@@ -101,13 +101,13 @@ mod tests {
     }
 
     /// Three proxies have it, and nobody sent a request yet.
-    fn arrived() -> Travelled {
+    fn arrived() -> Propagation {
         let reached = |name: &str, acknowledged| Reached {
             name: name.to_owned(),
             sent: Some(WRITTEN + 8),
             acknowledged: Some(WRITTEN + acknowledged),
         };
-        Travelled {
+        Propagation {
             generation: Some(7),
             removal: false,
             steps: vec![
@@ -126,9 +126,9 @@ mod tests {
     }
 
     /// One proxy refuses it, and another one wasn't sent it.
-    fn rejected() -> Travelled {
+    fn rejected() -> Propagation {
         let not = |name: &str, sent| Reached { name: name.to_owned(), sent, acknowledged: None };
-        Travelled {
+        Propagation {
             generation: Some(6),
             removal: false,
             steps: vec![
@@ -143,7 +143,7 @@ mod tests {
         }
     }
 
-    fn of(changes: Vec<Travelled>) -> Journey {
+    fn of(changes: Vec<Propagation>) -> Journey {
         let object = Subject {
             kind: "HTTPRoute".to_owned(),
             namespace: "shop".to_owned(),

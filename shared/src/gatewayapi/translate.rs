@@ -304,7 +304,7 @@ fn assemble(
         fleets.insert(Arc::clone(key), Arc::clone(fleet));
     }
     listeners.retain(|_, summary| summary.attached > 0);
-    let wanted = cache.fleets.leading_out().chain(cache.routes.leading_out()).collect();
+    let wanted = cache.fleets.external_reads().chain(cache.routes.external_reads()).collect();
     let (routes, policies) = (last.routes.clone(), last.policies.clone());
     Translation { classes, fleets, routes, policies, listeners, xds, unclassed, wanted }
 }

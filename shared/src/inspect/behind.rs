@@ -16,7 +16,7 @@ use crate::xds::table::{ResourceType, Table};
 
 /// The statistics of one Envoy, by Envoy's own names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Figures {
+pub struct EnvoyStats {
     /// Requests, by cluster stat name.
     pub requests: BTreeMap<String, Counts>,
     /// Connections, by cluster stat name.
@@ -54,7 +54,7 @@ impl Names {
 
     /// The clusters whose statistics in `figures` are ambiguous, because several backends share them.
     #[must_use]
-    pub fn shared(&self, table: &Table, figures: &Figures) -> BTreeSet<String> {
+    pub fn shared(&self, table: &Table, figures: &EnvoyStats) -> BTreeSet<String> {
         let used = figures.requests.keys().chain(figures.connections.keys()).filter_map(|name| self.clusters.get(name));
         let several = used.filter(|clusters| {
             let behind = backends(table, clusters);
@@ -65,8 +65,8 @@ impl Names {
 
     /// Converts `figures` to series for the fleet `ir_key`, whose resources are `table`.
     #[must_use]
-    pub fn series(&self, facts: &Facts<'_>, ir_key: &str, table: &Table, figures: &Figures) -> Vec<Series> {
-        let Figures { requests, connections, datagrams, listeners, regions } = figures;
+    pub fn series(&self, facts: &Facts<'_>, ir_key: &str, table: &Table, figures: &EnvoyStats) -> Vec<Series> {
+        let EnvoyStats { requests, connections, datagrams, listeners, regions } = figures;
         let mut found: BTreeMap<(Place, Option<Subject>), Counts> = BTreeMap::new();
         let mut add = |place: Place, route: Option<Subject>, counts: &Counts| {
             found.entry((place, route)).or_default().add(counts);
@@ -205,12 +205,12 @@ endpoints: [{{addresses: [{address}], conditions: {{ready: true}}}}]
         let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
         let table = &outcome.snapshots["shop/edge"].table;
         let (both, one) = ("httproute/shop/checkout/rule/0", "httproute/shop/checkout/rule/1");
-        let mut figures = Figures {
+        let mut figures = EnvoyStats {
             requests: [(both.to_owned(), counts(10)), (one.to_owned(), counts(5))].into(),
             // The connections of these requests count for nobody.
             connections: [(both.to_owned(), counts(4))].into(),
             listeners: [("http-10080".to_owned(), counts(17)), ("https-10080".to_owned(), counts(99))].into(),
-            ..Figures::default()
+            ..EnvoyStats::default()
         };
         let names = Names::of(table);
         assert!(!names.chosen);

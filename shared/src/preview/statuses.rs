@@ -3,7 +3,7 @@
 use super::report::StatusChange;
 use crate::config::Config;
 use crate::explain::facts::Facts;
-use crate::gatewayapi::status::differences::{Told, told};
+use crate::gatewayapi::status::differences::{FlatCondition, told};
 use crate::gatewayapi::status::object::{HeldFleets, Statuses};
 
 /// The conditions that differ, by object.
@@ -29,7 +29,7 @@ pub(super) fn changes(was: &Facts<'_>, will: &Facts<'_>, config: &Config) -> Vec
         }
         let (was, will_be) = (told(was, &config.controller_name), told(will_be, &config.controller_name));
         let object = will.subject(subject.kind.names().kind, &subject.key);
-        let same = |a: &Told<'_>, b: &Told<'_>| (&a.place, a.about) == (&b.place, b.about);
+        let same = |a: &FlatCondition<'_>, b: &FlatCondition<'_>| (&a.place, a.about) == (&b.place, b.about);
         for now in &will_be {
             let then = was.iter().find(|then| same(then, now));
             if then.is_none_or(|then| (then.status, then.reason) != (now.status, now.reason)) {
@@ -57,6 +57,6 @@ pub(super) fn changes(was: &Facts<'_>, will: &Facts<'_>, config: &Config) -> Vec
     found
 }
 
-fn in_words(told: &Told<'_>) -> String {
+fn in_words(told: &FlatCondition<'_>) -> String {
     format!("{} ({})", told.status, told.reason)
 }

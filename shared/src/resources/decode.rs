@@ -32,7 +32,7 @@ use crate::api::kubernetes::secret::Secret;
 use crate::api::refusal::Refusal;
 use crate::api::written::Written;
 use crate::reading::read;
-use crate::schema::{Admitted, Definition, IGNORED, Instead, Said};
+use crate::schema::{Admitted, Definition, FieldError, IGNORED, Suggestion};
 use kinds::Reading;
 use lines::Lines;
 use typed::{Mistake, message_of};
@@ -359,7 +359,7 @@ impl ReadingFile<'_> {
             Reading::Known(kind) => kind,
             Reading::Configuration => return self.configuration(&mut place, map),
             // A cluster would reject it. An object read back from a cluster may just have a newer version.
-            Reading::Unheard(message, instead) => {
+            Reading::HookError(message, instead) => {
                 let finding = self.finding(&mut place, identity, "", message);
                 let finding = Finding { instead: instead.map(Box::new), ..finding };
                 let told = match self.form {
@@ -433,7 +433,7 @@ impl ReadingFile<'_> {
     ) -> Option<AnyObject> {
         let Admitted { unknown, faults } = definition.admit(&mut object);
         let refused = !faults.is_empty();
-        let mut told = |Said { path, message, instead }| {
+        let mut told = |FieldError { path, message, instead }| {
             let finding = self.finding(place, identity.cloned(), &path, message);
             Finding { instead: instead.map(Box::new), ..finding }
         };
@@ -465,10 +465,10 @@ impl ReadingFile<'_> {
     ) {
         let ours = kind.names().api_version();
         let known = Definition::of(api_version, kind.names().kind);
-        let version = known.is_none().then(|| Said {
+        let version = known.is_none().then(|| FieldError {
             path: "apiVersion".to_owned(),
             message: format!("no cluster has {api_version} of this kind; write {ours}"),
-            instead: Some(Instead { path: "apiVersion".to_owned(), value: ours.clone().into() }),
+            instead: Some(Suggestion { path: "apiVersion".to_owned(), value: ours.clone().into() }),
         });
         let Some(definition) = known.or_else(|| Definition::of(&ours, kind.names().kind)) else {
             return self.error(place, identity, "", format!("no definition of {ours} is known"));
@@ -485,13 +485,13 @@ impl ReadingFile<'_> {
             Ok(other) => return self.keep(place, identity, Some(other), Vec::new()),
             Err(Fault { path, message }) => return self.error(place, identity, &path, message),
         };
-        let said: Vec<Said> = version.into_iter().chain(unknown).chain(faults).collect();
+        let said: Vec<FieldError> = version.into_iter().chain(unknown).chain(faults).collect();
         let refusals = said
             .iter()
-            .map(|Said { path, message, instead: _ }| Refusal { path: path.clone(), message: message.clone() });
+            .map(|FieldError { path, message, instead: _ }| Refusal { path: path.clone(), message: message.clone() });
         let policy = Arc::unwrap_or_clone(policy).refused(refusals.collect());
         let consequence = if policy.targets.is_empty() { PROTECTS_NOTHING } else { STAYS_CLOSED };
-        let refused = said.into_iter().map(|Said { path, message, instead }| {
+        let refused = said.into_iter().map(|FieldError { path, message, instead }| {
             let finding = self.finding(place, identity.clone(), &path, message);
             Finding { instead: instead.map(Box::new), ..finding }
         });

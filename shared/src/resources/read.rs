@@ -49,7 +49,7 @@ pub struct Read {
 impl ReadKind {
     /// Whether the look-up is for external data rather than for an object.
     #[must_use]
-    pub const fn leads_out(&self) -> bool {
+    pub const fn is_external(&self) -> bool {
         matches!(self, Self::Issuer(_) | Self::Module(_))
     }
 }

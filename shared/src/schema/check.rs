@@ -9,12 +9,12 @@ use serde_json::{Map, Value};
 
 use super::node::{Also, Bounds, Node, Type};
 use super::path::Path;
-use super::{Instead, Said};
+use super::{FieldError, Suggestion};
 use crate::api::kubernetes::metadata::Timestamp;
 use crate::similar::similar;
 
 /// Collects every fault of `value` and its children.
-pub(super) fn check(node: &Node, value: &Value, path: Path<'_>, faults: &mut Vec<Said>) {
+pub(super) fn check(node: &Node, value: &Value, path: Path<'_>, faults: &mut Vec<FieldError>) {
     if !has_type(node.type_, value) {
         let fits = fitting(node, value);
         let with_unit = if fits.is_none() { in_seconds(node, value) } else { None };
@@ -22,18 +22,18 @@ pub(super) fn check(node: &Node, value: &Value, path: Path<'_>, faults: &mut Vec
             Some(time) => format!("must be a time with its unit, not {value}; write {time}"),
             None => wrong_type(node.type_, value),
         };
-        let instead = fits.or(with_unit.map(Value::from)).map(|value| Instead { path: path.to_string(), value });
-        return faults.push(Said { instead, ..Said::new(path, message) });
+        let instead = fits.or(with_unit.map(Value::from)).map(|value| Suggestion { path: path.to_string(), value });
+        return faults.push(FieldError { instead, ..FieldError::new(path, message) });
     }
     if !node.allowed.is_empty() && !node.allowed.contains(value) {
         let (message, near) = not_allowed(&node.allowed, value);
-        let instead = near.map(|value| Instead { path: path.to_string(), value });
-        faults.push(Said { instead, ..Said::new(path, message) });
+        let instead = near.map(|value| Suggestion { path: path.to_string(), value });
+        faults.push(FieldError { instead, ..FieldError::new(path, message) });
     }
     if let Value::String(text) = value {
         check_form(node, text, path, faults);
     }
-    let mut fault = |message: String| faults.push(Said::new(path, message));
+    let mut fault = |message: String| faults.push(FieldError::new(path, message));
     match value {
         Value::String(text) => check_text(node, text, &mut fault),
         Value::Number(number) => check_number(node, number, &mut fault),
@@ -45,7 +45,7 @@ pub(super) fn check(node: &Node, value: &Value, path: Path<'_>, faults: &mut Vec
                 }
             }
             for name in node.required.iter().filter(|name| !fields.contains_key(*name)) {
-                faults.push(Said::new(Path::Field(&path, name), "is missing, and has to be there".to_owned()));
+                faults.push(FieldError::new(Path::Field(&path, name), "is missing, and has to be there".to_owned()));
             }
         }
         Value::Array(items) => {
@@ -172,15 +172,15 @@ const FORMS: &[(&str, &str)] = &[
 ];
 
 /// Checks `text` against the pattern of `node`, and suggests a fix if a small change makes it match.
-fn check_form(node: &Node, text: &str, path: Path<'_>, faults: &mut Vec<Said>) {
+fn check_form(node: &Node, text: &str, path: Path<'_>, faults: &mut Vec<FieldError>) {
     let Some(pattern) = node.pattern.as_ref().filter(|pattern| !pattern.fits(text)) else { return };
     let form = FORMS.iter().find(|(form, _)| pattern.text.starts_with(form));
     let form = form.map_or_else(|| format!("text of the form {}", pattern.text), |(_, words)| (*words).to_owned());
     let message = format!("{} isn't allowed here: write {form}", short(&text.into()));
     let address = text.parse::<IpAddr>().map(|address| if address.is_ipv4() { "/32" } else { "/128" });
     let near = address.map_or_else(|_| text.to_lowercase(), |length| format!("{text}{length}"));
-    let instead = pattern.fits(&near).then(|| Instead { path: path.to_string(), value: near.into() });
-    faults.push(Said { instead, ..Said::new(path, message) });
+    let instead = pattern.fits(&near).then(|| Suggestion { path: path.to_string(), value: near.into() });
+    faults.push(FieldError { instead, ..FieldError::new(path, message) });
 }
 
 fn check_text(node: &Node, text: &str, fault: &mut impl FnMut(String)) {
@@ -225,7 +225,7 @@ fn check_size(node: &Node, size: usize, what: &str, fault: &mut impl FnMut(Strin
 }
 
 /// Reports duplicate items in a list of type `set` or `map`.
-fn check_unique(node: &Node, items: &[Value], path: Path<'_>, faults: &mut Vec<Said>) {
+fn check_unique(node: &Node, items: &[Value], path: Path<'_>, faults: &mut Vec<FieldError>) {
     let Some(keys) = &node.unique_by else { return };
     let mut seen = BTreeSet::new();
     for (index, item) in items.iter().enumerate() {
@@ -237,12 +237,12 @@ fn check_unique(node: &Node, items: &[Value], path: Path<'_>, faults: &mut Vec<S
         if !seen.insert(identity) {
             let what = if keys.is_empty() { "it".to_owned() } else { format!("its {}", keys.join(", ")) };
             let message = format!("{what} stands in this list already; each may be there once");
-            faults.push(Said::new(Path::Item(&path, index), message));
+            faults.push(FieldError::new(Path::Item(&path, index), message));
         }
     }
 }
 
-fn check_also(also: &Also, value: &Value, path: Path<'_>, faults: &mut Vec<Said>) {
+fn check_also(also: &Also, value: &Value, path: Path<'_>, faults: &mut Vec<FieldError>) {
     let broken = |node: &Node| {
         let mut faults = Vec::new();
         check(node, value, path, &mut faults);
@@ -266,7 +266,7 @@ fn check_also(also: &Also, value: &Value, path: Path<'_>, faults: &mut Vec<Said>
         Also::Not(node) => {
             if broken(node).is_empty() {
                 let message = format!("{} isn't allowed here", short(value));
-                faults.push(Said::new(path, message));
+                faults.push(FieldError::new(path, message));
             }
         }
     }

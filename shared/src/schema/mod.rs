@@ -40,32 +40,32 @@ type Known = BTreeMap<(String, String), Option<Arc<Definition>>>;
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Admitted {
     /// The unknown fields that were pruned.
-    pub unknown: Vec<Said>,
+    pub unknown: Vec<FieldError>,
     /// Validation errors; empty if the object is accepted.
-    pub faults: Vec<Said>,
+    pub faults: Vec<FieldError>,
 }
 
 /// A message about a field.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Said {
+pub struct FieldError {
     /// The field, such as `spec.rules[1].matches[0]`.
     pub path: String,
     /// What is wrong with it, and what to do.
     pub message: String,
     /// A suggested fix, if one is obvious.
-    pub instead: Option<Instead>,
+    pub instead: Option<Suggestion>,
 }
 
 /// A suggested replacement for an invalid field.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Instead {
+pub struct Suggestion {
     /// The field that was meant: the one at fault, or a sibling.
     pub path: String,
     /// The value to set.
     pub value: Value,
 }
 
-impl Said {
+impl FieldError {
     fn new(path: Path<'_>, message: String) -> Self {
         Self { path: path.to_string(), message, instead: None }
     }

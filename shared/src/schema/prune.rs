@@ -5,14 +5,14 @@ use serde_json::Value;
 use super::check::fitting;
 use super::node::{Node, Type};
 use super::path::Path;
-use super::{Instead, Said};
+use super::{FieldError, Suggestion};
 use crate::similar::similar;
 
 /// The part of the message that says what happens to an unknown field.
 pub(crate) const IGNORED: &str = "it is ignored as a cluster ignores it";
 
 /// Removes the fields of `value` that `node` doesn't define, and records them.
-pub(super) fn prune(node: &Node, value: &mut Value, path: Path<'_>, unknown: &mut Vec<Said>) {
+pub(super) fn prune(node: &Node, value: &mut Value, path: Path<'_>, unknown: &mut Vec<FieldError>) {
     match value {
         Value::Object(fields) if node.type_ == Type::Mapping => fields.retain(|name, value| {
             let path = Path::Field(&path, name);
@@ -37,12 +37,12 @@ pub(super) fn prune(node: &Node, value: &mut Value, path: Path<'_>, unknown: &mu
 }
 
 /// The message for the field `name`, which `node` doesn't define.
-fn said(node: &Node, name: &str, value: &Value, path: Path<'_>) -> Said {
+fn said(node: &Node, name: &str, value: &Value, path: Path<'_>) -> FieldError {
     let Some(near) = similar(name, node.properties.keys().map(String::as_str)).first().copied() else {
-        return Said::new(path, format!("unknown field, {IGNORED}; check its spelling and place"));
+        return FieldError::new(path, format!("unknown field, {IGNORED}; check its spelling and place"));
     };
     let message = format!("unknown field, {IGNORED}; did you mean {near}?");
     let value = node.field(near).and_then(|field| fitting(field, value));
-    let instead = value.map(|value| Instead { path: path.beside(near), value });
-    Said { instead, ..Said::new(path, message) }
+    let instead = value.map(|value| Suggestion { path: path.beside(near), value });
+    FieldError { instead, ..FieldError::new(path, message) }
 }

@@ -8,19 +8,19 @@ use serde_json::Value;
 
 use super::node::Node;
 use super::path::Path;
-use super::{Instead, Said};
+use super::{FieldError, Suggestion};
 
 /// Collects every rule that `value` or one of its children breaks.
-pub(super) fn check(node: &Node, value: &Value, path: Path<'_>, faults: &mut Vec<Said>) {
+pub(super) fn check(node: &Node, value: &Value, path: Path<'_>, faults: &mut Vec<FieldError>) {
     let broken = node.rules.broken(value, || seen_by_rules(node, value));
     let meant = if broken.is_empty() { None } else { with_slash(node, value) };
     faults.extend(broken.into_iter().map(|message| match &meant {
         Some(meant) => {
             let path = Path::Field(&path, "value");
-            let instead = Instead { path: path.to_string(), value: meant.as_str().into() };
-            Said { instead: Some(instead), ..Said::new(path, message) }
+            let instead = Suggestion { path: path.to_string(), value: meant.as_str().into() };
+            FieldError { instead: Some(instead), ..FieldError::new(path, message) }
         }
-        None => Said::new(path, message),
+        None => FieldError::new(path, message),
     }));
     match value {
         Value::Object(fields) => {

@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 
 /// Which part of the statuses of a kind is ours.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Claim {
+pub enum StatusOwnership {
     /// All of it: an object has one controller.
     All,
     /// All of it, except conditions of types that we don't set.
@@ -34,7 +34,7 @@ const DEFAULT_KIND: &str = "Gateway";
 
 /// The status we want for an object.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Said {
+pub struct DesiredStatus {
     /// The status; `None` if we report none.
     pub status: Option<Value>,
     /// References to parents whose existing entries we neither update nor remove.
@@ -44,12 +44,18 @@ pub struct Said {
 /// The status to write instead of `current`, given that `controller` (us) wants `desired`; `None` if only timestamps
 /// would change. Conditions whose status is unchanged keep their `lastTransitionTime`; others get `now` (RFC 3339).
 #[must_use]
-pub fn merge(claim: Claim, current: Option<&Value>, desired: Said, controller: &str, now: &str) -> Option<Value> {
+pub fn merge(
+    claim: StatusOwnership,
+    current: Option<&Value>,
+    desired: DesiredStatus,
+    controller: &str,
+    now: &str,
+) -> Option<Value> {
     let merged = match claim {
-        Claim::All => keep_times(desired.status?, current, now),
-        Claim::Conditions => with_foreign_conditions(keep_times(desired.status?, current, now), current),
-        Claim::Parents => with_our_entries(&PARENTS, current, desired, controller, now)?,
-        Claim::Ancestors => with_our_entries(&ANCESTORS, current, desired, controller, now)?,
+        StatusOwnership::All => keep_times(desired.status?, current, now),
+        StatusOwnership::Conditions => with_foreign_conditions(keep_times(desired.status?, current, now), current),
+        StatusOwnership::Parents => with_our_entries(&PARENTS, current, desired, controller, now)?,
+        StatusOwnership::Ancestors => with_our_entries(&ANCESTORS, current, desired, controller, now)?,
     };
     (current != Some(&merged)).then_some(merged)
 }
@@ -103,11 +109,11 @@ fn with_foreign_conditions(mut new: Value, current: Option<&Value>) -> Value {
 fn with_our_entries(
     shared: &SharedList,
     current: Option<&Value>,
-    desired: Said,
+    desired: DesiredStatus,
     controller: &str,
     now: &str,
 ) -> Option<Value> {
-    let Said { status, left_alone } = desired;
+    let DesiredStatus { status, left_alone } = desired;
     let mut ours: Vec<Option<Value>> = match status {
         Some(mut desired) => take_list(&mut desired, shared.name).into_iter().map(Some).collect(),
         None => Vec::new(),
@@ -236,12 +242,12 @@ mod tests {
         condition("Accepted", status, "Reason", time)
     }
 
-    fn said(status: Option<Value>) -> Said {
-        Said { status, left_alone: Vec::new() }
+    fn said(status: Option<Value>) -> DesiredStatus {
+        DesiredStatus { status, left_alone: Vec::new() }
     }
 
     fn merged(current: Option<Value>, desired: Option<Value>) -> Option<Value> {
-        merge(Claim::Parents, current.as_ref(), said(desired), US, NOW)
+        merge(StatusOwnership::Parents, current.as_ref(), said(desired), US, NOW)
     }
 
     #[test]
@@ -297,9 +303,9 @@ mod tests {
     #[test]
     fn what_was_said_of_a_parent_that_is_left_alone_stays() {
         let current = parents(&[stored("failed", US, &[accepted("True", THEN)]), stored("gone", US, &[])]);
-        let desired = Said { status: None, left_alone: vec![json!({"name": "failed"})] };
+        let desired = DesiredStatus { status: None, left_alone: vec![json!({"name": "failed"})] };
         let wanted = parents(&[stored("failed", US, &[accepted("True", THEN)])]);
-        assert_eq!(merge(Claim::Parents, Some(&current), desired, US, NOW), Some(wanted));
+        assert_eq!(merge(StatusOwnership::Parents, Some(&current), desired, US, NOW), Some(wanted));
     }
 
     #[test]
@@ -339,9 +345,12 @@ mod tests {
         });
         let desired = json!({"conditions": [accepted("True", "")], "listeners": [listener("b", "True", ""), listener("a", "False", "")]});
         let wanted = json!({"conditions": [accepted("True", THEN)], "listeners": [listener("b", "True", THEN), listener("a", "False", NOW)]});
-        assert_eq!(merge(Claim::All, Some(&current), said(Some(desired.clone())), US, NOW), Some(wanted.clone()));
-        assert_eq!(merge(Claim::All, Some(&wanted), said(Some(desired)), US, NOW), None);
-        assert_eq!(merge(Claim::All, Some(&current), said(None), US, NOW), None, "it is not ours any more");
+        assert_eq!(
+            merge(StatusOwnership::All, Some(&current), said(Some(desired.clone())), US, NOW),
+            Some(wanted.clone())
+        );
+        assert_eq!(merge(StatusOwnership::All, Some(&wanted), said(Some(desired)), US, NOW), None);
+        assert_eq!(merge(StatusOwnership::All, Some(&current), said(None), US, NOW), None, "it is not ours any more");
     }
 
     #[test]
@@ -349,8 +358,8 @@ mod tests {
         let odd = condition("example.com/Odd", "True", "x", THEN);
         let current = json!({"conditions": [odd, accepted("Unknown", THEN)]});
         let desired = json!({"conditions": [accepted("True", "")], "supportedFeatures": [{"name": "Gateway"}]});
-        let status = merge(Claim::Conditions, Some(&current), said(Some(desired.clone())), US, NOW).unwrap();
+        let status = merge(StatusOwnership::Conditions, Some(&current), said(Some(desired.clone())), US, NOW).unwrap();
         assert_eq!(status["conditions"], json!([odd, accepted("True", NOW)]));
-        assert_eq!(merge(Claim::Conditions, Some(&status), said(Some(desired)), US, NOW), None);
+        assert_eq!(merge(StatusOwnership::Conditions, Some(&status), said(Some(desired)), US, NOW), None);
     }
 }

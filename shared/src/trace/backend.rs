@@ -12,7 +12,7 @@ use prost::Message as _;
 
 use super::report::Backend;
 use crate::explain::facts::Facts;
-use crate::explain::facts::evidence::{AdminFacts, Ailing, Ailment, Known};
+use crate::explain::facts::evidence::{AdminFacts, EndpointFailure, FailingEndpoint, Known};
 use crate::explain::facts::localities::named_in;
 use crate::explain::layers::endpoints::{ailing, in_words};
 use crate::xds::table::{ResourceType, Table};
@@ -121,7 +121,7 @@ fn admins<'a>(facts: &Facts<'a>, ir_key: &str) -> Vec<&'a AdminFacts> {
 fn refused(admins: &[&AdminFacts], cluster: &str, endpoints: usize) -> Option<String> {
     admins.iter().find_map(|admin| {
         let failed = ailing(admin, cluster).filter_map(|it| match it.what {
-            Ailment::Refuses { attempts, seconds: _ } => Some(attempts),
+            EndpointFailure::Refuses { attempts, seconds: _ } => Some(attempts),
             _ => None,
         });
         let failed: Vec<u64> = failed.collect();
@@ -135,7 +135,7 @@ fn refused(admins: &[&AdminFacts], cluster: &str, endpoints: usize) -> Option<St
 #[derive(Default)]
 struct Seen<'a> {
     /// The failing endpoints, by address.
-    ailing: BTreeMap<&'a str, &'a Ailing>,
+    ailing: BTreeMap<&'a str, &'a FailingEndpoint>,
     /// A message if not all endpoints are healthy.
     unhealthy: Option<String>,
 }
@@ -187,7 +187,7 @@ mod tests {
     }
 
     /// The backend `cart` as it is told when a proxy says this.
-    fn told(healthy: usize, ailing: &[(&str, Ailment)]) -> Backend {
+    fn told(healthy: usize, ailing: &[(&str, EndpointFailure)]) -> Backend {
         let localities = LocalityLbEndpoints {
             lb_endpoints: ADDRESSES.into_iter().map(endpoint).collect(),
             ..LocalityLbEndpoints::default()
@@ -196,7 +196,7 @@ mod tests {
         let cluster = Cluster { load_assignment: Some(assignment), ..Cluster::default() };
         let mut table = Table::default();
         table.of_mut(ResourceType::Cluster).insert(Arc::new(Resource::new("cart", cluster.encode_to_vec())));
-        let ailing = ailing.iter().map(|(address, what)| Ailing {
+        let ailing = ailing.iter().map(|(address, what)| FailingEndpoint {
             cluster: "cart".to_owned(),
             address: (*address).to_owned(),
             used: true,
@@ -223,8 +223,8 @@ mod tests {
         assert_eq!((well.trouble, well.notes), (None, Vec::new()));
         assert_eq!(well.endpoints, ["10.1.0.1:80", "10.1.0.2:80", "[fd00::3]:80"]);
 
-        let refuses = Ailment::Refuses { attempts: 12, seconds: Some(40) };
-        let one = told(3, &[("[fd00::3]:80", refuses), ("10.1.0.1:80", Ailment::Fails { requests: 7 })]);
+        let refuses = EndpointFailure::Refuses { attempts: 12, seconds: Some(40) };
+        let one = told(3, &[("[fd00::3]:80", refuses), ("10.1.0.1:80", EndpointFailure::Fails { requests: 7 })]);
         let notes = [
             "10.1.0.1:80: all of its 7 requests failed",
             "[fd00::3]:80, for 40 s at least: 12 attempts failed, none went well",
@@ -238,7 +238,7 @@ mod tests {
 
     #[test]
     fn where_none_takes_a_connection_requests_are_in_vain() {
-        let refuses = Ailment::Refuses { attempts: 2, seconds: None };
+        let refuses = EndpointFailure::Refuses { attempts: 2, seconds: None };
         let dead = told(3, &[("10.1.0.1:80", refuses), ("10.1.0.2:80", refuses), ("[fd00::3]:80", refuses)]);
         assert_eq!(dead.trouble.as_deref(), Some("no endpoint takes connections: the last 6 attempts failed"));
         assert_eq!(dead.notes, Vec::<String>::new());

@@ -13,7 +13,7 @@ use crate::xds::table::{ResourceType, Table};
 
 /// The listener and HTTP connection manager that handle a connection.
 #[derive(Debug)]
-pub(super) struct Door {
+pub(super) struct MatchedListener {
     /// The listener's name.
     pub(super) listener: String,
     /// Whether a connection has to begin with a PROXY header.
@@ -35,7 +35,7 @@ pub(super) enum Closed {
 }
 
 /// Finds where `request` arrives on `port`, the proxy's own port, which may differ from the one clients use.
-pub(super) fn door(table: &Table, port: u32, request: &Request) -> Result<Door, Closed> {
+pub(super) fn door(table: &Table, port: u32, request: &Request) -> Result<MatchedListener, Closed> {
     let listeners = table.of(ResourceType::Listener);
     let listener = listeners
         .iter()
@@ -47,7 +47,7 @@ pub(super) fn door(table: &Table, port: u32, request: &Request) -> Result<Door, 
     if chain.transport_socket.is_some() != request.secure {
         return Err(Closed::OtherTls);
     }
-    Ok(Door { listener: listener.name.clone(), wants_proxy_header: wants_proxy_header(&listener), manager })
+    Ok(MatchedListener { listener: listener.name.clone(), wants_proxy_header: wants_proxy_header(&listener), manager })
 }
 
 fn wants_proxy_header(listener: &Listener) -> bool {

@@ -32,7 +32,7 @@ use super::text::fits;
 
 /// The result of running the filter chain.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Passage {
+pub(super) struct ChainResult {
     /// The effects of the filters that have any.
     pub(super) told: Vec<Treatment>,
     /// The status and reason of a filter's local reply, if one stops the request.
@@ -40,14 +40,14 @@ pub(super) struct Passage {
 }
 
 /// One effect of a filter.
-struct Deed {
+struct Effect {
     does: String,
     /// Whether the outcome can't be predicted.
     unsure: bool,
     answer: Option<u32>,
 }
 
-impl Deed {
+impl Effect {
     fn sure(does: impl Into<String>) -> Self {
         Self { does: does.into(), unsure: false, answer: None }
     }
@@ -62,7 +62,7 @@ impl Deed {
 }
 
 /// A filter, with the request and route it applies to.
-struct Met<'a> {
+struct FilterContext<'a> {
     filter: &'a HttpFilter,
     /// The route's per-filter config.
     of_route: Option<&'a Any>,
@@ -70,7 +70,7 @@ struct Met<'a> {
     request: &'a Request,
 }
 
-impl Met<'_> {
+impl FilterContext<'_> {
     /// The filter's own config.
     fn own<M: Message + Default>(&self) -> Option<M> {
         let Some(ConfigType::TypedConfig(config)) = &self.filter.config_type else { return None };
@@ -86,9 +86,9 @@ impl Met<'_> {
 /// How a kind of filter is evaluated.
 enum Kind {
     /// Evaluated from its config for every route.
-    Always(fn(&Met<'_>) -> Vec<Deed>),
+    Always(fn(&FilterContext<'_>) -> Vec<Effect>),
     /// Evaluated from its config, if the route has per-filter config for it.
-    Asked(fn(&Met<'_>) -> Vec<Deed>),
+    PerRoute(fn(&FilterContext<'_>) -> Vec<Effect>),
     /// Reported with this text and an unknown outcome, if the route has per-filter config for it.
     Unknown(&'static str),
     /// Not reported.
@@ -99,37 +99,37 @@ enum Kind {
 const KINDS: &[(&str, Kind)] = &[
     ("custom_response", Kind::Unknown("replaces the answer where its status is one of those in `responseOverride`")),
     ("health_check", Kind::Always(health_check)),
-    ("fault", Kind::Asked(fault)),
-    ("cors", Kind::Asked(cors)),
+    ("fault", Kind::PerRoute(fault)),
+    ("cors", Kind::PerRoute(cors)),
     ("csrf", Kind::Unknown("answers 403 to a change that another site's page asks for")),
     ("header_mutation", Kind::Always(header_mutation)),
     ("ext_authz", Kind::Unknown("asks an external authorizer, which may refuse it")),
-    ("api_key_auth", Kind::Asked(api_key)),
-    ("basic_auth", Kind::Asked(password)),
+    ("api_key_auth", Kind::PerRoute(api_key)),
+    ("basic_auth", Kind::PerRoute(password)),
     ("oauth2", Kind::Unknown("sends clients that aren't logged in to the identity provider")),
-    ("jwt_authn", Kind::Asked(token)),
-    ("stateful_session", Kind::Asked(|_| vec![Deed::sure("sends a client to the endpoint it had before")])),
-    ("buffer", Kind::Asked(buffer)),
+    ("jwt_authn", Kind::PerRoute(token)),
+    ("stateful_session", Kind::PerRoute(|_| vec![Effect::sure("sends a client to the endpoint it had before")])),
+    ("buffer", Kind::PerRoute(buffer)),
     ("lua", Kind::Unknown("runs a script, which may change or answer it")),
     ("ext_proc", Kind::Unknown("shows it to an external processor, which may change or answer it")),
     ("wasm", Kind::Unknown("runs a Wasm module, which may change or answer it")),
     ("dynamic_modules", Kind::Unknown("runs a module, which may change or answer it")),
     ("geoip", Kind::Silent),
     ("rbac", Kind::Unknown("lets only some clients through, and answers others with 403")),
-    ("local_ratelimit", Kind::Asked(local_limit)),
+    ("local_ratelimit", Kind::PerRoute(local_limit)),
     ("ratelimit", Kind::Unknown("asks the rate limit service, and answers 429 beyond the limit")),
-    ("bandwidth_limit", Kind::Asked(bandwidth)),
+    ("bandwidth_limit", Kind::PerRoute(bandwidth)),
     ("grpc_web", Kind::Silent),
     ("grpc_stats", Kind::Silent),
-    ("credential_injector", Kind::Asked(|_| vec![Deed::sure("adds a credential for the backend")])),
-    ("compressor", Kind::Asked(|_| vec![Deed::sure("compresses the answer for clients that take it so")])),
+    ("credential_injector", Kind::PerRoute(|_| vec![Effect::sure("adds a credential for the backend")])),
+    ("compressor", Kind::PerRoute(|_| vec![Effect::sure("compresses the answer for clients that take it so")])),
     ("dynamic_forward_proxy", Kind::Silent),
     ("router", Kind::Always(router)),
 ];
 
 /// Runs the filters of `manager` on a request that matched `route`, stopping at the first local reply.
-pub(super) fn passage(manager: &HttpConnectionManager, route: Option<&Route>, request: &Request) -> Passage {
-    let mut passage = Passage::default();
+pub(super) fn passage(manager: &HttpConnectionManager, route: Option<&Route>, request: &Request) -> ChainResult {
+    let mut passage = ChainResult::default();
     for filter in &manager.http_filters {
         let of_route = route.and_then(|route| route.typed_per_filter_config.get(&filter.name));
         let is_off = of_route.is_some_and(|config| {
@@ -139,47 +139,47 @@ pub(super) fn passage(manager: &HttpConnectionManager, route: Option<&Route>, re
         if is_off || (filter.disabled && of_route.is_none()) {
             continue;
         }
-        let met = Met { filter, of_route, route, request };
-        for Deed { does, unsure, answer } in deeds(&met) {
+        let context = FilterContext { filter, of_route, route, request };
+        for Effect { does, unsure, answer } in effects(&context) {
             let status = answer.map(|status| (status, format!("a filter {does}")));
             passage.told.push(Treatment { filter: filter.name.clone(), does, unsure });
             if status.is_some() {
-                return Passage { answer: status, ..passage };
+                return ChainResult { answer: status, ..passage };
             }
         }
     }
     passage
 }
 
-fn deeds(met: &Met<'_>) -> Vec<Deed> {
-    let name = met.filter.name.strip_prefix("envoy.filters.http.").unwrap_or(&met.filter.name);
+fn effects(context: &FilterContext<'_>) -> Vec<Effect> {
+    let name = context.filter.name.strip_prefix("envoy.filters.http.").unwrap_or(&context.filter.name);
     let kind = name.split('/').next().unwrap_or_default();
     match KINDS.iter().find(|(known, _)| *known == kind).map(|(_, kind)| kind) {
-        Some(Kind::Always(read)) => read(met),
-        Some(Kind::Asked(read)) if met.of_route.is_some() => read(met),
-        Some(Kind::Unknown(does)) if met.of_route.is_some() => vec![Deed::unsure(*does)],
-        Some(Kind::Asked(_) | Kind::Unknown(_) | Kind::Silent) => Vec::new(),
+        Some(Kind::Always(read)) => read(context),
+        Some(Kind::PerRoute(read)) if context.of_route.is_some() => read(context),
+        Some(Kind::Unknown(does)) if context.of_route.is_some() => vec![Effect::unsure(*does)],
+        Some(Kind::PerRoute(_) | Kind::Unknown(_) | Kind::Silent) => Vec::new(),
         // A custom filter, added by a patch.
-        None => vec![Deed::unsure("is a filter that this agent doesn't know")],
+        None => vec![Effect::unsure("is a filter that this agent doesn't know")],
     }
 }
 
-fn health_check(met: &Met<'_>) -> Vec<Deed> {
-    let Some(HealthCheck { pass_through_mode, headers, .. }) = met.own() else { return Vec::new() };
-    let is_meant = !headers.is_empty() && headers.iter().all(|header| header_miss(header, met.request).is_none());
+fn health_check(context: &FilterContext<'_>) -> Vec<Effect> {
+    let Some(HealthCheck { pass_through_mode, headers, .. }) = context.own() else { return Vec::new() };
+    let is_meant = !headers.is_empty() && headers.iter().all(|header| header_miss(header, context.request).is_none());
     let answers = is_meant && !pass_through_mode.is_some_and(|it| it.value);
-    answers.then(|| Deed::answer(200, "answers health checks on this path by itself")).into_iter().collect()
+    answers.then(|| Effect::answer(200, "answers health checks on this path by itself")).into_iter().collect()
 }
 
-fn fault(met: &Met<'_>) -> Vec<Deed> {
-    let Some(HttpFault { delay, abort, .. }) = met.routes() else { return Vec::new() };
-    let mut deeds = Vec::new();
+fn fault(context: &FilterContext<'_>) -> Vec<Effect> {
+    let Some(HttpFault { delay, abort, .. }) = context.routes() else { return Vec::new() };
+    let mut effects = Vec::new();
     if let Some(delay) = delay
         && let Some(FaultDelaySecifier::FixedDelay(time)) = delay.fault_delay_secifier
     {
         let share = share(delay.percentage.as_ref());
         let does = format!("{} back for {} on purpose (`faultInjection`)", share.of("holds"), seconds(&time));
-        deeds.push(if share.is_whole() { Deed::sure(does) } else { Deed::unsure(does) });
+        effects.push(if share.is_whole() { Effect::sure(does) } else { Effect::unsure(does) });
     }
     if let Some(abort) = abort {
         let share = share(abort.percentage.as_ref());
@@ -190,11 +190,11 @@ fn fault(met: &Met<'_>) -> Vec<Deed> {
         };
         let does = format!("{} with {with} on purpose (`faultInjection`)", share.of("answers"));
         match status {
-            Some(status) if share.is_whole() => deeds.push(Deed::answer(status, does)),
-            _ => deeds.push(Deed::unsure(does)),
+            Some(status) if share.is_whole() => effects.push(Effect::answer(status, does)),
+            _ => effects.push(Effect::unsure(does)),
         }
     }
-    deeds
+    effects
 }
 
 /// A share of all requests, in percent.
@@ -221,24 +221,25 @@ fn share(percent: Option<&FractionalPercent>) -> Share {
     Share(f64::from(percent.numerator) / whole)
 }
 
-fn cors(met: &Met<'_>) -> Vec<Deed> {
-    let (Some(policy), Some(origin)) = (met.routes::<CorsPolicy>(), met.request.header("origin")) else {
+fn cors(context: &FilterContext<'_>) -> Vec<Effect> {
+    let (Some(policy), Some(origin)) = (context.routes::<CorsPolicy>(), context.request.header("origin")) else {
         return Vec::new();
     };
     let is_allowed = policy.allow_origin_string_match.iter().any(|matcher| fits(matcher, &origin) == Some(true));
     let allows = if is_allowed { "allows" } else { "doesn't allow" };
-    let is_preflight = met.request.method == "OPTIONS" && met.request.header("access-control-request-method").is_some();
+    let is_preflight =
+        context.request.method == "OPTIONS" && context.request.header("access-control-request-method").is_some();
     let passes_on = !is_allowed && policy.forward_not_matching_preflights.is_none_or(|it| it.value);
     if is_preflight && !passes_on {
-        return vec![Deed::answer(200, format!("answers the browser's question by itself: it {allows} {origin}"))];
+        return vec![Effect::answer(200, format!("answers the browser's question by itself: it {allows} {origin}"))];
     }
-    vec![Deed::sure(format!("{allows} pages of {origin} to read the answer"))]
+    vec![Effect::sure(format!("{allows} pages of {origin} to read the answer"))]
 }
 
-fn header_mutation(met: &Met<'_>) -> Vec<Deed> {
-    let mutations = met.own::<HeaderMutation>().and_then(|it| it.mutations).unwrap_or_default();
+fn header_mutation(context: &FilterContext<'_>) -> Vec<Effect> {
+    let mutations = context.own::<HeaderMutation>().and_then(|it| it.mutations).unwrap_or_default();
     let told = |(action, where_to): (Mutation, &str)| {
-        Deed::sure(match action {
+        Effect::sure(match action {
             Mutation::Append(HeaderValueOption { header, .. }) => {
                 let header = header.unwrap_or_default();
                 format!("adds {} {} to the {where_to}", header.key, header.value)
@@ -252,74 +253,78 @@ fn header_mutation(met: &Met<'_>) -> Vec<Deed> {
     requests.chain(responses).filter_map(|(it, where_to)| Some((it.action?, where_to))).map(told).collect()
 }
 
-fn api_key(met: &Met<'_>) -> Vec<Deed> {
-    let Some(ApiKeyAuthPerRoute { key_sources, .. }) = met.routes() else { return Vec::new() };
-    vec![if has_key(&key_sources, met.request) {
-        Deed::unsure("wants an API key, and answers 401 unless this is a good one")
+fn api_key(context: &FilterContext<'_>) -> Vec<Effect> {
+    let Some(ApiKeyAuthPerRoute { key_sources, .. }) = context.routes() else { return Vec::new() };
+    vec![if has_key(&key_sources, context.request) {
+        Effect::unsure("wants an API key, and answers 401 unless this is a good one")
     } else {
-        Deed::answer(401, "wants an API key, and the request has none")
+        Effect::answer(401, "wants an API key, and the request has none")
     }]
 }
 
-fn password(met: &Met<'_>) -> Vec<Deed> {
-    vec![if names_user(met.request) {
-        Deed::unsure("wants a user and password, and answers 401 unless these are good ones")
+fn password(context: &FilterContext<'_>) -> Vec<Effect> {
+    vec![if names_user(context.request) {
+        Effect::unsure("wants a user and password, and answers 401 unless these are good ones")
     } else {
-        Deed::answer(401, "wants a user and password, and the request has none")
+        Effect::answer(401, "wants a user and password, and the request has none")
     }]
 }
 
-fn token(met: &Met<'_>) -> Vec<Deed> {
-    let Some(JwtAuthentication { providers, requirement_map, .. }) = met.own() else { return Vec::new() };
-    let required = match met.routes::<PerRouteConfig>().and_then(|it| it.requirement_specifier) {
+fn token(context: &FilterContext<'_>) -> Vec<Effect> {
+    let Some(JwtAuthentication { providers, requirement_map, .. }) = context.own() else { return Vec::new() };
+    let required = match context.routes::<PerRouteConfig>().and_then(|it| it.requirement_specifier) {
         Some(RequirementSpecifier::RequirementName(name)) => requirement_map.get(&name),
         _ => None,
     };
-    match required.map(|required| passes_by_token(required, &providers, met.request)) {
+    match required.map(|required| passes_by_token(required, &providers, context.request)) {
         Some(Some(true)) => Vec::new(),
-        Some(Some(false)) => vec![Deed::answer(401, "wants a token, and the request has none")],
-        Some(None) | None => vec![Deed::unsure("wants a token, and answers 401 unless this is a good one")],
+        Some(Some(false)) => vec![Effect::answer(401, "wants a token, and the request has none")],
+        Some(None) | None => vec![Effect::unsure("wants a token, and answers 401 unless this is a good one")],
     }
 }
 
-fn buffer(met: &Met<'_>) -> Vec<Deed> {
-    let Some(BufferPerRoute { r#override: Some(Override::Buffer(buffer)) }) = met.routes() else { return Vec::new() };
+fn buffer(context: &FilterContext<'_>) -> Vec<Effect> {
+    let Some(BufferPerRoute { r#override: Some(Override::Buffer(buffer)) }) = context.routes() else {
+        return Vec::new();
+    };
     let most = buffer.max_request_bytes.map_or(0, |it| it.value);
-    vec![Deed::sure(format!("reads the whole body first, and answers 413 to more than {most} bytes"))]
+    vec![Effect::sure(format!("reads the whole body first, and answers 413 to more than {most} bytes"))]
 }
 
-fn local_limit(met: &Met<'_>) -> Vec<Deed> {
-    let Some(LocalRateLimit { token_bucket: Some(bucket), descriptors, .. }) = met.routes() else { return Vec::new() };
+fn local_limit(context: &FilterContext<'_>) -> Vec<Effect> {
+    let Some(LocalRateLimit { token_bucket: Some(bucket), descriptors, .. }) = context.routes() else {
+        return Vec::new();
+    };
     let time = bucket.fill_interval.as_ref().map(seconds).unwrap_or_default();
     let rules = if descriptors.is_empty() { "" } else { " (other limits for some clients)" };
     let most = bucket.max_tokens;
-    vec![Deed::unsure(format!("lets {most} requests through in {time}{rules}, and answers more with 429"))]
+    vec![Effect::unsure(format!("lets {most} requests through in {time}{rules}, and answers more with 429"))]
 }
 
-fn bandwidth(met: &Met<'_>) -> Vec<Deed> {
-    let Some(BandwidthLimit { limit_kbps: Some(limit), .. }) = met.routes() else { return Vec::new() };
-    let what = met.filter.name.rsplit('/').next().unwrap_or_default();
-    vec![Deed::sure(format!("lets {} KiB of the {what} through in a second", limit.value))]
+fn bandwidth(context: &FilterContext<'_>) -> Vec<Effect> {
+    let Some(BandwidthLimit { limit_kbps: Some(limit), .. }) = context.routes() else { return Vec::new() };
+    let what = context.filter.name.rsplit('/').next().unwrap_or_default();
+    vec![Effect::sure(format!("lets {} KiB of the {what} through in a second", limit.value))]
 }
 
 /// The router's mirroring, timeout and retries for a forwarded request.
-fn router(met: &Met<'_>) -> Vec<Deed> {
+fn router(context: &FilterContext<'_>) -> Vec<Effect> {
     let Some(Action::Route(RouteAction { timeout, retry_policy, request_mirror_policies, .. })) =
-        met.route.and_then(|route| route.action.as_ref())
+        context.route.and_then(|route| route.action.as_ref())
     else {
         return Vec::new();
     };
     let mirrors =
-        request_mirror_policies.iter().map(|mirror| Deed::sure(format!("sends a copy to {}", mirror.cluster)));
+        request_mirror_policies.iter().map(|mirror| Effect::sure(format!("sends a copy to {}", mirror.cluster)));
     let limit = timeout.as_ref().filter(|timeout| timeout.seconds > 0 || timeout.nanos > 0);
     let limit =
-        limit.map(|timeout| Deed::sure(format!("answers 504 if the backend takes more than {}", seconds(timeout))));
+        limit.map(|timeout| Effect::sure(format!("answers 504 if the backend takes more than {}", seconds(timeout))));
     let again = retry_policy.as_ref().map(|RetryPolicy { num_retries, retry_on, retriable_status_codes, .. }| {
         let statuses: Vec<String> = retriable_status_codes.iter().map(u32::to_string).collect();
         let reasons: Vec<&str> = retry_on.split(',').filter(|reason| *reason != "retriable-status-codes").collect();
         let on = [reasons.join(", "), statuses.join(", ")].into_iter().filter(|it| !it.is_empty());
         let on = on.collect::<Vec<_>>().join(", ");
-        Deed::sure(format!("tries again up to {} times on {on}", num_retries.map_or(1, |it| it.value)))
+        Effect::sure(format!("tries again up to {} times on {on}", num_retries.map_or(1, |it| it.value)))
     });
     mirrors.chain(limit).chain(again).collect()
 }

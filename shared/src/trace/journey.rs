@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::serving::{Looks, Progress, Publication};
 use crate::explain::facts::concern::Concern;
-use crate::explain::facts::evidence::{FleetEvidence, Known, LiveEvidence, Passage, ProxyFacts};
+use crate::explain::facts::evidence::{FleetEvidence, Known, LiveEvidence, ProxyFacts, ResponseTiming};
 use crate::explain::report::{API_VERSION, Subject};
 use crate::explain::words::proxies;
 use crate::xds::table::ResourceType;
@@ -26,14 +26,14 @@ pub struct Journey {
     /// When the agent began recording changes; earlier ones are unknown.
     pub since: u64,
     /// The changes, newest first.
-    pub changes: Vec<Travelled>,
+    pub changes: Vec<Propagation>,
 }
 
 /// The propagation of one change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub struct Travelled {
+pub struct Propagation {
     /// The object's generation after the change; absent for an object from a file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub generation: Option<i64>,
@@ -119,7 +119,7 @@ impl Journey {
 }
 
 /// How `change` propagated; `is_served` is whether any fleet uses its object.
-fn travelled(change: &Noted, live: &LiveEvidence, now: Option<&Concern>, is_served: bool) -> Travelled {
+fn travelled(change: &Noted, live: &LiveEvidence, now: Option<&Concern>, is_served: bool) -> Propagation {
     let Noted { generation, removal, written, seen, translated, publications } = change;
     let step = |name: &str, at: Option<u64>, note: String| Step {
         name: name.to_owned(),
@@ -173,7 +173,7 @@ fn travelled(change: &Noted, live: &LiveEvidence, now: Option<&Concern>, is_serv
     if let Some(slowest) = slowest {
         slowest.slowest = true;
     }
-    Travelled { generation: *generation, removal: *removal, steps, proxies: reached, arrived, rejected }
+    Propagation { generation: *generation, removal: *removal, steps, proxies: reached, arrived, rejected }
 }
 
 /// When `publication` reached each connected proxy of its fleet: the time of the last resource type it changed.
@@ -191,7 +191,7 @@ fn deliveries(ir_key: &str, publication: &Publication, live: &LiveEvidence) -> V
         // Types that a proxy never subscribed to are ignored.
         let touched = proxy.deliveries.iter().filter_map(|row| Some((row, publication.types.get(&row.kind)?)));
         let passages = touched.map(|(row, wanted)| brought(&row.passages, publication.at, wanted, &now(row.kind)));
-        let passages: Option<Vec<&Passage>> = passages.collect();
+        let passages: Option<Vec<&ResponseTiming>> = passages.collect();
         // A delivery from before this agent published the change counts as happening at publication.
         let latest = |times: Vec<u64>| Some(times.into_iter().max()?.max(publication.at));
         let sent = passages.as_ref().and_then(|passages| latest(passages.iter().map(|it| it.sent).collect()));
@@ -205,7 +205,7 @@ fn deliveries(ir_key: &str, publication: &Publication, live: &LiveEvidence) -> V
 ///
 /// Each agent watches for changes independently. The proxy's agent may have been faster than this one, or may have
 /// batched several changes, so the last response before `since` counts if it has that version or the one served `now`.
-fn brought<'p>(passages: &'p [Passage], since: u64, wanted: &str, now: &str) -> Option<&'p Passage> {
+fn brought<'p>(passages: &'p [ResponseTiming], since: u64, wanted: &str, now: &str) -> Option<&'p ResponseTiming> {
     let (before, after) = passages.split_at(passages.partition_point(|passage| passage.sent < since));
     let had = before.last().filter(|passage| passage.version == wanted || passage.version == now);
     had.or_else(|| after.iter().find(|passage| passage.version == wanted)).or_else(|| after.first())
@@ -252,7 +252,7 @@ mod tests {
     }
 
     fn versioned(node: &str, passages: &[(&str, u64, Option<u64>)]) -> ProxyFacts {
-        let passage = |(version, sent, acked): &(&str, u64, Option<u64>)| Passage {
+        let passage = |(version, sent, acked): &(&str, u64, Option<u64>)| ResponseTiming {
             version: (*version).to_owned(),
             sent: *sent,
             acked: *acked,
@@ -269,7 +269,7 @@ mod tests {
         ProxyFacts { node: node.to_owned(), connected: true, deliveries: vec![delivery], ..ProxyFacts::default() }
     }
 
-    fn travelled_to(proxies: Vec<ProxyFacts>) -> Travelled {
+    fn travelled_to(proxies: Vec<ProxyFacts>) -> Propagation {
         let fleet = FleetEvidence {
             snapshot: Known::unknown("nobody asked"),
             proxies: Known::Is(proxies),

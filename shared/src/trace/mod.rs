@@ -36,13 +36,13 @@ use crate::explain::fix::Fix;
 use crate::explain::question::{Kind, Question};
 use crate::explain::report::Severity;
 use crate::explain::words::{count, list};
-use crate::xds::sends_away;
+use crate::xds::is_misdirected_host;
 use crate::xds::table::route_configuration::with_hosts;
 use crate::xds::table::{ResourceType, Table};
 use action::{Fate, Forward};
 use client::{Arrived, Refused};
 use connection::Closed;
-use filters::Passage;
+use filters::ChainResult;
 use matching::Miss;
 use path::Path;
 use report::{Answer, Considered, Sent, Trace};
@@ -193,12 +193,12 @@ fn routed(
     mut trace: Trace,
 ) -> Trace {
     let host = matching::virtual_host(configuration, &request.authority);
-    let away = host.map(|(host, _)| host).filter(|host| sends_away(host));
+    let away = host.map(|(host, _)| host).filter(|host| is_misdirected_host(host));
     let route = match away {
         Some(host) => host.routes.first(),
         None => host.and_then(|host| chosen(fleet.facts, host, request, &mut trace)),
     };
-    let Passage { told, answer } = filters::passage(manager, route, request);
+    let ChainResult { told, answer } = filters::passage(manager, route, request);
     trace.filters = told;
     if let Some((status, why)) = answer {
         return trace.answered(status, &why);
@@ -276,7 +276,7 @@ fn lost(facts: &Facts<'_>, configuration: &RouteConfiguration, request: &Request
         trace.fix.push("add a rule that matches the request, or correct the URL".into());
         return trace;
     }
-    let own = configuration.virtual_hosts.iter().filter(|host| !sends_away(host));
+    let own = configuration.virtual_hosts.iter().filter(|host| !is_misdirected_host(host));
     let domains = own.flat_map(|host| &host.domains);
     let domains: Vec<&str> = domains.map(String::as_str).take(SHOWN_HOSTS).collect();
     trace = trace.answered(404, "no route is for this host");

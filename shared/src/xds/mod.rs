@@ -19,10 +19,10 @@ mod tied_routes;
 mod tls;
 mod translate;
 
-pub use extension_hooks::{FAILED_CLOSED, FAILED_OPEN, Heard, Judged, objects_in, unfit};
+pub use extension_hooks::{FAILED_CLOSED, FAILED_OPEN, HookResults, ValidationCache, objects_in, unfit};
 pub use options::Options;
 pub use problem::Problem;
-pub(crate) use route::misdirected::sends_away;
+pub(crate) use route::misdirected::is_misdirected_host;
 pub use table::cache::Cache;
 pub use tied_routes::plain_name;
 pub use translate::{Draft, Translated, translate};

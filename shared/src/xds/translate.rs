@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 
-use super::extension_hooks::{self, Heard, Judged};
+use super::extension_hooks::{self, HookResults, ValidationCache};
 use super::global::{add_global, add_shared_cluster};
 use super::listener::sockets::{Port, PortKey, ports, sockets};
 use super::listener::source::ChainListener;
@@ -50,7 +50,7 @@ pub struct Translated {
     /// The result of each patch policy.
     pub patched: Vec<Patched>,
     /// The result of the extension server hooks.
-    pub heard: Heard,
+    pub heard: HookResults,
 }
 
 /// Translates `ir`. `cache` is from the last translation of this fleet with the same `options`; the result doesn't
@@ -84,7 +84,7 @@ impl Draft {
     /// Applies extension server hooks, using the `answers` received so far, and patches. `judged` caches the validation
     /// of these answers; the result doesn't depend on it.
     #[must_use]
-    pub fn finish(&self, options: &Options, answers: &Answers, judged: &mut Judged) -> Translated {
+    pub fn finish(&self, options: &Options, answers: &Answers, judged: &mut ValidationCache) -> Translated {
         let Self { ir, table, problems } = self;
         let (mut table, mut patched) = (table.clone(), Vec::new());
         let patch = |table: &mut Table| patched = patches::apply(&ir.envoy_patch_policies, table);
@@ -143,7 +143,7 @@ impl Changes {
             own.chain(listener.slots.iter().flat_map(|slot| slot.fragment.contributions.iter()))
         });
         let of_shared = shared_clusters.values().flat_map(|shared| shared.made.contributions.iter());
-        registry.settle(of_listeners.chain(of_shared).chain(global.contributions.iter()));
+        registry.resolve_conflicts(of_listeners.chain(of_shared).chain(global.contributions.iter()));
     }
 }
 

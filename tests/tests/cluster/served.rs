@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, ensure};
 use gateway_agent::program::tasks::Tasks;
-use gateway_agent::provider::kube::{Seen, WatchSettings, start};
+use gateway_agent::provider::kube::{StatusCache, WatchSettings, start};
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::config::Config;
 use gateway_shared::pipeline::{self, Cache};
@@ -38,7 +38,7 @@ pub(crate) async fn files_and_a_cluster_are_served_alike(cluster: Arc<Cluster>) 
     let _stop = stop.clone().drop_guard();
     let settings = WatchSettings { file: Arc::new(file), controller_namespace: NAMESPACE.to_owned() };
     let tasks = Tasks::new(stop.clone());
-    let mut watched = start(Client::try_default().await?, settings, Seen::default(), &tasks, stop);
+    let mut watched = start(Client::try_default().await?, settings, StatusCache::default(), &tasks, stop);
 
     let authority = Authority::new();
     for name in ["shop", "shop", "other"] {

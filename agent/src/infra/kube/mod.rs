@@ -83,7 +83,7 @@ impl Reconciler {
     async fn run(
         mut self,
         watches: Watches,
-        mut seen: mpsc::Receiver<watches::Seen>,
+        mut seen: mpsc::Receiver<watches::WatchEvent>,
         publish: watch::Sender<Option<Arc<LiveFleets>>>,
     ) {
         let gateway_namespace_mode = self.settings.file.gateway_namespace_mode();

@@ -26,7 +26,7 @@ const PROXY_SECRET: &str = "envoy";
 
 /// A watch event.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Seen {
+pub(super) enum WatchEvent {
     /// Objects of fleets.
     Objects(Source, Change<Id, Existing>),
     /// The CA certificate that proxies trust (PEM).
@@ -67,7 +67,7 @@ pub(super) struct Watches {
     /// The namespaces to watch; empty means all.
     pub(super) namespaces: BTreeSet<String>,
     /// Where events are sent.
-    pub(super) tell: mpsc::Sender<Seen>,
+    pub(super) tell: mpsc::Sender<WatchEvent>,
     /// Tracks the watch tasks.
     pub(super) tasks: TaskTracker,
     /// Stops the watches.
@@ -87,7 +87,7 @@ impl Watches {
                     source.namespace.clone().as_deref(),
                     ours(),
                     move |object| Existing::read(kind, object),
-                    move |change| Seen::Objects(source.clone(), change),
+                    move |change| WatchEvent::Objects(source.clone(), change),
                     word(kind),
                 );
             }
@@ -104,12 +104,12 @@ impl Watches {
             Some(((), String::from_utf8(bytes).ok()?))
         };
         let secrets = core("Secret");
-        self.follow(&secrets, Some(namespace), only, read, Seen::Authority, "the Secret envoy");
+        self.follow(&secrets, Some(namespace), only, read, WatchEvent::Authority, "the Secret envoy");
     }
 
     /// Watches Nodes and EndpointSlices, from which NodePort Services get their addresses.
     pub(super) fn nodes(&self) {
-        self.follow(&core("Node"), None, watching::config(), NodeAddresses::read, Seen::Nodes, "Nodes");
+        self.follow(&core("Node"), None, watching::config(), NodeAddresses::read, WatchEvent::Nodes, "Nodes");
         let slices =
             ApiResource::from_gvk(&kube::core::GroupVersionKind::gvk("discovery.k8s.io", "v1", "EndpointSlice"));
         for namespace in self.scopes() {
@@ -120,7 +120,7 @@ impl Watches {
                 source.namespace.clone().as_deref(),
                 ours(),
                 Endpoints::read,
-                move |change| Seen::Endpoints(source.clone(), change),
+                move |change| WatchEvent::Endpoints(source.clone(), change),
                 "EndpointSlices",
             );
         }
@@ -136,7 +136,7 @@ impl Watches {
         namespace: Option<&str>,
         config: watcher::Config,
         read: impl Fn(DynamicObject) -> Option<(K, V)> + Send + 'static,
-        seen: impl Fn(Change<K, V>) -> Seen + Send + 'static,
+        seen: impl Fn(Change<K, V>) -> WatchEvent + Send + 'static,
         what: &'static str,
     ) {
         let api: Api<DynamicObject> = match namespace {
@@ -250,7 +250,7 @@ mod tests {
         watches.authority("gateway-system");
         let listed = async {
             while let Some(seen) = told.recv().await {
-                if matches!(seen, Seen::Authority(Change::All(_))) {
+                if matches!(seen, WatchEvent::Authority(Change::All(_))) {
                     return;
                 }
             }

@@ -54,31 +54,31 @@ struct File {
 struct Entry {
     object: AnyObject,
     line: usize,
-    standing: Standing,
+    standing: Presence,
     /// The validation errors with which a cluster would reject it.
     refused: Vec<Finding>,
 }
 
 /// Whether an object is still in its file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Standing {
+enum Presence {
     /// The file has it.
-    Said,
+    Present,
     /// The file is valid and has been without the object since this time.
-    Leaving(Instant),
+    Removed(Instant),
     /// The file is broken or empty, so the object's last version is kept.
-    Kept,
+    LastValid,
 }
 
 impl Entry {
     const fn had(&self) -> Had {
-        !matches!(self.standing, Standing::Said)
+        !matches!(self.standing, Presence::Present)
     }
 
     fn goes_at(&self) -> Option<Instant> {
         match self.standing {
-            Standing::Leaving(since) => since.checked_add(SETTLED),
-            Standing::Said | Standing::Kept => None,
+            Presence::Removed(since) => since.checked_add(SETTLED),
+            Presence::Present | Presence::LastValid => None,
         }
     }
 }
@@ -120,7 +120,7 @@ impl Store {
     pub(super) fn is_whole(&self, path: &Path) -> bool {
         let is_whole = |file: &File| {
             file.errors.is_empty()
-                && file.objects.values().all(|it| it.standing != Standing::Kept && it.refused.is_empty())
+                && file.objects.values().all(|it| it.standing != Presence::LastValid && it.refused.is_empty())
         };
         self.files.get(path).is_some_and(is_whole)
     }
@@ -129,7 +129,7 @@ impl Store {
     /// are then removed at once, unless it is broken or empty.
     pub(super) fn recall(&mut self, path: &Path, earlier: &[u8], now: Instant) {
         let (mut objects, ..) = said(path, decode::bytes(&path.display().to_string(), earlier).knowing(&self.known));
-        let standing = Standing::Leaving(now.checked_sub(SETTLED).unwrap_or(now));
+        let standing = Presence::Removed(now.checked_sub(SETTLED).unwrap_or(now));
         objects.values_mut().for_each(|entry| entry.standing = standing);
         self.replace(path, &BTreeMap::new(), File { objects, was_whole: true, ..File::default() });
     }
@@ -170,7 +170,7 @@ impl Store {
                     .retain(|it| !entry.refused.iter().any(|why| (&why.object, &why.path) == (&it.object, &it.path)));
                 entry.refused.retain(|why| !errors.contains(why));
                 errors.append(&mut entry.refused);
-                *entry = Entry { standing: Standing::Kept, ..before.clone() };
+                *entry = Entry { standing: Presence::LastValid, ..before.clone() };
                 continue;
             }
             // Equal content keeps the older value.
@@ -180,9 +180,9 @@ impl Store {
         }
         for (identity, before) in &old.objects {
             let standing = match before.standing {
-                _ if !errors.is_empty() || warnings.iter().any(|it| it.passes_over(&identity.1)) => Standing::Kept,
-                Standing::Leaving(since) => Standing::Leaving(since),
-                Standing::Said | Standing::Kept => Standing::Leaving(now),
+                _ if !errors.is_empty() || warnings.iter().any(|it| it.passes_over(&identity.1)) => Presence::LastValid,
+                Presence::Removed(since) => Presence::Removed(since),
+                Presence::Present | Presence::LastValid => Presence::Removed(now),
             };
             new.entry(identity.clone()).or_insert_with(|| Entry { standing, ..before.clone() });
         }
@@ -202,7 +202,7 @@ impl Store {
             return true;
         }
         let left = |(identity, entry): (&Identity, &Entry)| {
-            (identity.clone(), Entry { standing: Standing::Leaving(since), ..entry.clone() })
+            (identity.clone(), Entry { standing: Presence::Removed(since), ..entry.clone() })
         };
         let file = File {
             objects: old.objects.iter().map(left).collect(),
@@ -272,7 +272,7 @@ impl Store {
             for (identity, entry) in &file.objects {
                 match self.definers.get(identity).and_then(BTreeSet::first) {
                     Some((_, Reverse(counts))) if counts == path => {
-                        let is_kept = entry.standing == Standing::Kept;
+                        let is_kept = entry.standing == Presence::LastValid;
                         let origin = Origin { file: Arc::clone(&name), line: entry.line, is_kept };
                         origins.insert(identity.clone(), origin);
                     }
@@ -311,7 +311,7 @@ fn said(path: &Path, decoded: Decoded) -> (BTreeMap<Identity, Entry>, Vec<Findin
     let mut found = BTreeMap::new();
     for DecodedObject { object, line, document: _, refused } in objects {
         let identity = (object.kind(), object.key());
-        let entry = Entry { object, line, standing: Standing::Said, refused };
+        let entry = Entry { object, line, standing: Presence::Present, refused };
         if let Some(before) = found.insert(identity.clone(), entry) {
             warnings.push(overruled(path, before.line, &identity, &format!("{}:{line}", path.display())));
         }

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::registry::Watched;
 use super::secrets::Version;
-use super::seen::SeenObject;
+use super::status_cache::SeenObject;
 
 /// The annotation in which `kubectl apply` stores a full copy of the object.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";

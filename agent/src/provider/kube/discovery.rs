@@ -83,7 +83,7 @@ impl Plan {
 ///
 /// # Errors
 /// When the API server doesn't respond.
-pub(super) async fn keep_those_that_answer(
+pub(super) async fn retain_listable_kinds(
     client: &Client,
     served: &mut Served,
     watched: impl Iterator<Item = (&Source, &'static Watched, &'static str)>,

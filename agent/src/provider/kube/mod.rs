@@ -12,8 +12,8 @@ mod raw;
 mod reader;
 mod registry;
 mod secrets;
-mod seen;
 mod source;
+mod status_cache;
 mod store;
 mod supervisor;
 mod watch;
@@ -32,7 +32,7 @@ use tokio_util::sync::CancellationToken;
 
 pub use reader::unread_secrets;
 pub use registry::api_resource;
-pub use seen::{Seen, SeenChanges, SeenObject};
+pub use status_cache::{SeenChanges, SeenObject, StatusCache};
 
 use super::Loaded;
 use crate::extension_servers::settings::Server;
@@ -74,7 +74,7 @@ impl WatchSettings {
 pub fn start(
     client: Client,
     settings: WatchSettings,
-    seen: Seen,
+    seen: StatusCache,
     tasks: &Tasks,
     stop: CancellationToken,
 ) -> Receiver<Option<Arc<Loaded>>> {

@@ -88,7 +88,7 @@ pub(super) struct Watched {
     pub(super) versions: &'static [&'static str],
     /// Whether it can be missing.
     pub(super) presence: Presence,
-    /// Whether we write statuses of it, which are kept in [`Seen`](super::Seen).
+    /// Whether we write statuses of it, which are kept in [`StatusCache`](super::StatusCache).
     pub(super) status: bool,
     /// The field selector of the watch.
     pub(super) fields: Option<&'static str>,

@@ -16,8 +16,8 @@ use gateway_shared::resources::decode::{Fault, Finding};
 
 use super::decode::Decoded;
 use super::secrets::{Secrets, Version};
-use super::seen::Seen;
 use super::source::Source;
+use super::status_cache::StatusCache;
 use crate::provider::{Identity, Loaded};
 
 /// The origin of the objects, as named in messages.
@@ -82,7 +82,7 @@ pub(super) struct Store {
     errors: Arc<[Finding]>,
     warnings: Arc<[Finding]>,
     origins: Arc<BTreeMap<Identity, crate::provider::Origin>>,
-    seen: Seen,
+    seen: StatusCache,
     secrets: Secrets,
     /// Objects that refer to an existing Secret that isn't fetched yet. Their previous version is used until it is.
     waiting: BTreeMap<Identity, Waiting>,
@@ -97,7 +97,7 @@ struct Waiting {
 
 impl Store {
     /// An empty store. Without a selector, objects of every namespace are included.
-    pub(super) fn new(selector: Option<LabelSelector>, controller_namespace: &str, seen: Seen) -> Self {
+    pub(super) fn new(selector: Option<LabelSelector>, controller_namespace: &str, seen: StatusCache) -> Self {
         let selection = selector.map(|selector| Selection {
             selector,
             controller_namespace: controller_namespace.into(),

@@ -20,8 +20,8 @@ use tracing::{debug, info};
 use super::discovery::{self, Plan};
 use super::health::{Health, Trouble};
 use super::registry::{WATCHED, Watched};
-use super::seen::Seen;
 use super::source::Source;
+use super::status_cache::StatusCache;
 use super::store::Event;
 use super::watch::{REFUSALS, Watch};
 use crate::cluster::watching;
@@ -47,7 +47,7 @@ pub(super) struct Supervisor {
     /// The namespaces to watch; all of them if none is named.
     pub(super) namespaces: Vec<Arc<str>>,
     /// Records which versions are watched.
-    pub(super) seen: Seen,
+    pub(super) seen: StatusCache,
     /// The store.
     pub(super) events: mpsc::Sender<Event>,
     /// The extension servers' kinds, each with how to watch it once it is discovered.
@@ -65,7 +65,12 @@ struct Running {
 }
 
 impl Supervisor {
-    pub(super) fn new(client: Client, namespaces: Vec<Arc<str>>, seen: Seen, events: mpsc::Sender<Event>) -> Self {
+    pub(super) fn new(
+        client: Client,
+        namespaces: Vec<Arc<str>>,
+        seen: StatusCache,
+        events: mpsc::Sender<Event>,
+    ) -> Self {
         Self {
             client,
             namespaces,
@@ -128,7 +133,7 @@ impl Supervisor {
         }
         let mut served = discovery::served(&self.client).await?;
         let running = self.running.iter().map(|(source, running)| (source, running.watched, running.version));
-        discovery::keep_those_that_answer(&self.client, &mut served, running).await?;
+        discovery::retain_listable_kinds(&self.client, &mut served, running).await?;
         let mut plan = discovery::plan(&served, &self.namespaces);
         for (known, watched) in &mut self.extensions {
             // A kind that was discovered once stays watched: its watch is the better source for when its objects are
@@ -303,7 +308,7 @@ mod tests {
         *server.lists.lock().unwrap() = both.clone();
         *server.has.lock().unwrap() = both;
         let (events, mut told) = mpsc::channel(256);
-        let mut supervisor = Supervisor::new(server.client(), Vec::new(), Seen::default(), events);
+        let mut supervisor = Supervisor::new(server.client(), Vec::new(), StatusCache::default(), events);
         let mut known_version = false;
 
         supervisor.look(&mut known_version).await.unwrap();
@@ -324,7 +329,7 @@ mod tests {
     #[tokio::test]
     async fn it_is_noted_in_which_version_a_kind_is_watched() {
         let server = Server::default();
-        let seen = Seen::default();
+        let seen = StatusCache::default();
         let (events, _told) = mpsc::channel(256);
         let mut supervisor = Supervisor::new(server.client(), Vec::new(), seen.clone(), events);
         let served = discovery::Served::from([(

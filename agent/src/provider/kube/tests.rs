@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 use super::decode::{Decoded, decode};
 use super::registry::{WATCHED, Watched, for_extension};
-use super::seen::Seen;
 use super::source::Source;
+use super::status_cache::StatusCache;
 use super::store::{Event, Store};
 
 fn watched(kind: &str) -> &'static Watched {
@@ -52,8 +52,8 @@ fn list(store: &mut Store, kind: &str, objects: Vec<Value>) -> bool {
 }
 
 /// A store that watches these kinds, all of them still empty.
-fn store(kinds: &[&str]) -> (Store, Seen) {
-    let seen = Seen::default();
+fn store(kinds: &[&str]) -> (Store, StatusCache) {
+    let seen = StatusCache::default();
     let mut store = Store::new(None, "gateway-system", seen.clone());
     store.apply(Event::Planned(kinds.iter().map(|kind| source(kind)).collect(), Vec::new()));
     (store, seen)
@@ -66,7 +66,7 @@ fn names(store: &Store) -> Vec<String> {
 #[test]
 fn nothing_is_complete_before_every_kind_was_listed_once() {
     let (mut store, _) = store(&["HTTPRoute", "Gateway"]);
-    assert!(!Store::new(None, "x", Seen::default()).is_complete());
+    assert!(!Store::new(None, "x", StatusCache::default()).is_complete());
     list(&mut store, "HTTPRoute", vec![route("a", "a.example")]);
     assert!(!store.is_complete());
     assert_eq!(store.missing().map(|source| source.kind).collect::<Vec<_>>(), ["Gateway"]);
@@ -164,7 +164,7 @@ fn a_kind_that_goes_takes_its_objects_along_and_says_what_is_missing() {
 
 #[test]
 fn a_watch_of_one_namespace_speaks_for_no_other() {
-    let seen = Seen::default();
+    let seen = StatusCache::default();
     let mut store = Store::new(None, "gateway-system", seen);
     let of = |namespace: &str| Source { kind: "HTTPRoute", extension: None, namespace: Some(namespace.into()) };
     let mut till = route("till", "till.example");
@@ -184,7 +184,7 @@ fn a_watch_of_one_namespace_speaks_for_no_other() {
 #[test]
 fn objects_count_while_their_namespace_is_selected() {
     let selector = serde_json::from_value(json!({"matchLabels": {"gateway": "on"}})).unwrap();
-    let mut store = Store::new(Some(selector), "gateway-system", Seen::default());
+    let mut store = Store::new(Some(selector), "gateway-system", StatusCache::default());
     store.apply(Event::Planned(["HTTPRoute", "Namespace", "Service"].map(source).into(), Vec::new()));
     let namespace = |label: &str| json!({"metadata": {"name": "shop", "labels": {"gateway": label}}});
     let service = |namespace: &str| json!({"metadata": {"name": "s", "namespace": namespace}, "spec": {}});
@@ -330,7 +330,7 @@ fn objects_for_extension_servers_stand_under_their_kind_and_go_with_it() {
         for_extension(&kind, "plural", true)
     };
     let (widget, gadget) = (known("Widget"), known("Gadget"));
-    let seen = Seen::default();
+    let seen = StatusCache::default();
     let mut store = Store::new(None, "gateway-system", seen.clone());
     let sources = BTreeSet::from([widget, gadget].map(|kind| kind.source(None)));
     store.apply(Event::Planned(sources, Vec::new()));

@@ -186,7 +186,7 @@ mod tests {
     use kube::client::Body;
 
     use super::super::registry::WATCHED;
-    use super::super::seen::Seen;
+    use super::super::status_cache::StatusCache;
     use super::super::store::Store;
     use super::*;
 
@@ -217,7 +217,7 @@ mod tests {
         let watched = WATCHED.iter().find(|watched| watched.kind == "Gateway").unwrap();
         let sources =
             ["here", "gone"].map(|name| Source { kind: watched.kind, extension: None, namespace: Some(name.into()) });
-        let mut store = Store::new(None, "gateway-system", Seen::default());
+        let mut store = Store::new(None, "gateway-system", StatusCache::default());
         store.apply(Event::Planned(BTreeSet::from(sources.clone()), Vec::new()));
         for source in sources {
             let watch = Watch {

@@ -15,7 +15,7 @@ use kube::api::{ListParams, LogParams};
 use super::target;
 use crate::args::connection::Connection;
 use crate::args::inspect::logs::Logs;
-use crate::client::{Live, Way};
+use crate::client::{AgentLocation, Live};
 use crate::cluster::{self, Cluster, refused};
 use crate::exit::{Exit, Failure, Outcome};
 use crate::offline::now;
@@ -57,7 +57,7 @@ pub fn run(asked: &Logs, printer: &mut Printer<'_>) -> Outcome {
     let tail = tail.unwrap_or(if route.is_some() || since.is_some() { searched } else { all });
     let now = live.recorded().map(|archive| archive.about.at).or_else(now);
     // In a cluster, the API server filters by time.
-    let ours = since.filter(|_| !matches!(live.way(), Way::Cluster { .. }));
+    let ours = since.filter(|_| !matches!(live.way(), AgentLocation::Cluster { .. }));
     let wanted = Wanted {
         route,
         since: ours.and_then(|since| Some(now?.unix_milliseconds() - i64::try_from(since.as_millis()).ok()?)),

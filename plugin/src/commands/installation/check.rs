@@ -8,7 +8,7 @@ use crate::args::installation::check::Check as Asked;
 use crate::args::installation::install::{Channel, Settings};
 use crate::args::output::Format;
 use crate::args::source::Agent;
-use crate::client::{Live, Way};
+use crate::client::{AgentLocation, Live};
 use crate::cluster::{self, Cluster};
 use crate::exit::{Exit, Failure, Outcome};
 use crate::input::Reader;
@@ -40,7 +40,7 @@ pub fn run(asked: &Asked, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     if agent.from.is_some() && !is_running {
         return Err(Failure::new(Exit::Usage, "only the cluster can tell that: leave out --from"));
     }
-    if is_running && !matches!(Live::new(agent)?.way(), Way::Cluster { .. }) {
+    if is_running && !matches!(Live::new(agent)?.way(), AgentLocation::Cluster { .. }) {
         let (version, proxies) = of_agent(agent);
         return tell(&outside_of_clusters(&version, &proxies), &checks::Differences::default(), *output, printer);
     }

@@ -477,7 +477,7 @@ mod tests {
             &there,
         ) {
             Failure::Told { hints, .. } => hints.join("; "),
-            Failure::ReaderGone => String::new(),
+            Failure::BrokenPipe => String::new(),
         };
         assert!(hints(Some("gw")).contains("kubectl patch services edge -n gw --type=merge"));
         assert!(hints(None).contains("kubectl patch services edge --type=merge"));

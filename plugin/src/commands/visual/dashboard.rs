@@ -6,7 +6,7 @@ use crate::args::visual::dashboard::Dashboard;
 use crate::client::Live;
 use crate::cluster::block_on;
 use crate::exit::Outcome;
-use crate::gate::Gate;
+use crate::gate::DashboardProxy;
 use crate::render::printer::Printer;
 
 /// Opens the dashboard, and proxies requests to it until the command is interrupted.
@@ -17,7 +17,7 @@ pub fn run(asked: &Dashboard, printer: &mut Printer<'_>) -> Outcome {
     let Dashboard { no_open, port, agent } = asked;
     let live = Live::new(agent)?;
     block_on(async {
-        let gate = Gate::open(&live, *port).await?;
+        let gate = DashboardProxy::open(&live, *port).await?;
         printer.data(&format!("{}\n", gate.address()))?;
         if !no_open && !browse(&gate.address_for_once()) {
             printer.note("no browser could be opened from here: open the address yourself");

@@ -117,12 +117,12 @@ pub struct Delivery {
     /// Updates that are held back until others have been applied.
     pub held: Vec<Held>,
     /// The last responses, oldest first.
-    pub passages: Vec<Passage>,
+    pub passages: Vec<ResponseTiming>,
 }
 
 /// When one response was sent and ACKed, in milliseconds since 1970.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Passage {
+pub struct ResponseTiming {
     /// The target version of the response; not reported by agents of earlier releases.
     #[serde(default)]
     pub version: String,
@@ -181,7 +181,7 @@ pub struct AdminFacts {
     /// The clusters that can be used, with their endpoints.
     pub endpoints: BTreeMap<String, EndpointCount>,
     /// Endpoints that are considered healthy but are failing, sorted by cluster name.
-    pub ailing: Vec<Ailing>,
+    pub ailing: Vec<FailingEndpoint>,
     /// Request counts for the clusters that were queried by name.
     pub requests: BTreeMap<String, Requests>,
 }
@@ -197,7 +197,7 @@ pub struct Requests {
 
 /// An endpoint to which requests fail.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ailing {
+pub struct FailingEndpoint {
     /// The cluster it is in.
     pub cluster: String,
     /// Its address, with the port.
@@ -205,12 +205,12 @@ pub struct Ailing {
     /// Whether Envoy counts it as healthy and goes on sending to it.
     pub used: bool,
     /// What is wrong with it.
-    pub what: Ailment,
+    pub what: EndpointFailure,
 }
 
 /// What is wrong with an endpoint, according to Envoy's counters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ailment {
+pub enum EndpointFailure {
     /// It refuses connections.
     Refuses {
         /// How many attempts failed in that time.

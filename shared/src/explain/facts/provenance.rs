@@ -14,7 +14,7 @@ use crate::explain::report::{Became, Subject};
 use crate::gatewayapi::decision::{Layer4Route, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment};
 use crate::gatewayapi::fleets::fleet::{GatewayContext, ListenerContext};
 use crate::gatewayapi::routes::rules::rule_of;
-use crate::gatewayapi::status::places::Places;
+use crate::gatewayapi::status::places::PolicyAncestors;
 use crate::ir::destination::RouteDestination;
 use crate::ir::route::http::HttpRoute;
 use crate::xds::cluster::empty;
@@ -184,7 +184,7 @@ pub(in crate::explain) fn routes_of(parent: &ParentDecision, rule: usize) -> imp
 fn neighbours(facts: &Facts<'_>, policy: &Written) -> BTreeMap<Arc<str>, Option<BTreeSet<Arc<str>>>> {
     let (resources, translation) = (&facts.outcome.resources, &facts.outcome.translation);
     let mut found: BTreeMap<Arc<str>, Option<BTreeSet<Arc<str>>>> = BTreeMap::new();
-    for place in (Places { resources, translation }).of(policy) {
+    for place in (PolicyAncestors { resources, translation }).of(policy) {
         let key = ObjectKey::new(place.namespace.as_deref().unwrap_or_default(), &place.name);
         if place.kind.as_deref() == Some(GatewayClass::KIND) {
             let fleets = translation.fleets.values().filter(|fleet| *fleet.class == *place.name);

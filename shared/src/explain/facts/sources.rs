@@ -14,7 +14,7 @@ use crate::explain::findings as catalogue;
 use crate::explain::fix::{self, Fix};
 use crate::explain::report::{Fact, Finding, Layer, LayerName, Severity, Subject, Verdict};
 use crate::resources::decode::Finding as Remark;
-use crate::schema::Instead;
+use crate::schema::Suggestion;
 
 /// The finding for a fault that keeps `subject` from being read.
 pub(in crate::explain) fn broken(fault: &Remark, subject: &Subject) -> Finding {
@@ -175,7 +175,7 @@ pub(in crate::explain) fn said(what: catalogue::Definition, remark: &Remark, sub
     let field = remark.field();
     let finding = what.found(subject.clone(), remark.message.clone());
     let finding = if field.is_empty() { finding } else { finding.at(field) };
-    let Some(Instead { path, value }) = remark.instead.as_deref() else { return finding };
+    let Some(Suggestion { path, value }) = remark.instead.as_deref() else { return finding };
     let wrong = (path != field && !field.is_empty()).then(|| fix::remove(field));
     // The kind itself may be wrong, and the patch must use the kind as written in the file.
     let written = remark.object.as_deref().and_then(|object| object.split(' ').next());

@@ -23,7 +23,7 @@ use crate::gatewayapi::fleets::fleet::{GatewayContext, ListenerContext};
 use crate::gatewayapi::parent::{Parent, ParentKind};
 
 /// Computes the state of each part.
-pub(super) struct Judge<'f> {
+pub(super) struct StateResolver<'f> {
     facts: &'f Facts<'f>,
     readable: &'f Readable,
     /// Cached reports: a rule's state is derived from its Route's report.
@@ -32,7 +32,7 @@ pub(super) struct Judge<'f> {
     backends: RefCell<BTreeMap<Part, Row>>,
 }
 
-impl<'f> Judge<'f> {
+impl<'f> StateResolver<'f> {
     pub(super) const fn new(facts: &'f Facts<'f>, readable: &'f Readable) -> Self {
         Self { facts, readable, reports: RefCell::new(BTreeMap::new()), backends: RefCell::new(BTreeMap::new()) }
     }

@@ -12,7 +12,7 @@ mod surplus;
 #[cfg(test)]
 mod tests;
 
-use self::judge::Judge;
+use self::judge::StateResolver;
 use self::links::Links;
 pub use self::node::{Edge, Graph, Node, Tier};
 use self::part::Part;
@@ -25,14 +25,14 @@ use super::status::Row;
 /// count.
 #[must_use]
 pub fn graph(facts: &Facts<'_>, selection: &Selection, limit: usize) -> Graph {
-    let judge = Judge::new(facts, selection.readable());
+    let judge = StateResolver::new(facts, selection.readable());
     let objects = surplus::counted(selection.links().clone(), limit, &judge);
     let whole = surplus::counted(with_rules(&judge, selection, objects), limit, &judge);
     drawn(&whole, &judge)
 }
 
 /// Adds the rules of the Routes in `links`, their backends, and the policies on those backends.
-fn with_rules(judge: &Judge<'_>, selection: &Selection, mut links: Links) -> Links {
+fn with_rules(judge: &StateResolver<'_>, selection: &Selection, mut links: Links) -> Links {
     let routes: Vec<Part> = links.parts().filter(|part| part.tier() == Tier::Route).cloned().collect();
     for route in routes {
         for (rule, backends) in judge.rules(&route) {
@@ -46,7 +46,7 @@ fn with_rules(judge: &Judge<'_>, selection: &Selection, mut links: Links) -> Lin
     links
 }
 
-fn drawn(links: &Links, judge: &Judge<'_>) -> Graph {
+fn drawn(links: &Links, judge: &StateResolver<'_>) -> Graph {
     let mut nodes: Vec<Node> = links.parts().map(|part| node(part, judge)).collect();
     let edges = links.pairs().map(|(from, to)| Edge { from: from.to_string(), to: to.to_string() }).collect();
     nodes.sort_by(|a, b| {
@@ -55,7 +55,7 @@ fn drawn(links: &Links, judge: &Judge<'_>) -> Graph {
     Graph { api_version: API_VERSION.to_owned(), kind: "Graph".to_owned(), nodes, edges, hidden: Vec::new() }
 }
 
-fn node(part: &Part, judge: &Judge<'_>) -> Node {
+fn node(part: &Part, judge: &StateResolver<'_>) -> Node {
     let Row { object, parent: _, state, layer, why, code } = judge.row(part);
     let (name, detail) = judge.called(part);
     let stands_for = part.stands_for();

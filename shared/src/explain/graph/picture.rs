@@ -14,13 +14,13 @@ pub const STYLE: &str = include_str!("picture.css");
 const FITS: (usize, usize) = (22, 29);
 
 /// Provides the links of a picture's nodes.
-pub trait Leads {
+pub trait NodeLinks {
     /// The node's link target, if any.
     fn to(&self, node: &Node) -> Option<String>;
 }
 
 /// A picture without links.
-impl Leads for () {
+impl NodeLinks for () {
     fn to(&self, _: &Node) -> Option<String> {
         None
     }
@@ -37,11 +37,11 @@ pub fn file(graph: &Graph) -> String {
 
 /// An SVG for embedding in a page.
 #[must_use]
-pub fn inline(graph: &Graph, leads: &impl Leads) -> String {
+pub fn inline(graph: &Graph, leads: &impl NodeLinks) -> String {
     svg(graph, "group", "", leads)
 }
 
-fn svg(graph: &Graph, role: &str, style: &str, leads: &impl Leads) -> String {
+fn svg(graph: &Graph, role: &str, style: &str, leads: &impl NodeLinks) -> String {
     let layout = Layout::new(graph);
     let mut text = String::new();
     // Writing into a String never fails.
@@ -54,7 +54,7 @@ fn draw(
     graph: &Graph,
     layout: &Layout<'_>,
     (role, style): (&str, &str),
-    leads: &impl Leads,
+    leads: &impl NodeLinks,
 ) -> fmt::Result {
     // Strokes extend outside the box as far as inside it.
     let (width, height) = (layout.width + 2, layout.height + 2);
@@ -89,7 +89,7 @@ fn line(out: &mut String, from: &Placed<'_>, to: &Placed<'_>) -> fmt::Result {
     writeln!(out, "<path class=\"{class}\" d=\"M{x} {y}H{lane}V{}H{}\"/>", to.y + HEIGHT / 2, to.x)
 }
 
-fn node(out: &mut String, placed: &Placed<'_>, leads: &impl Leads) -> fmt::Result {
+fn node(out: &mut String, placed: &Placed<'_>, leads: &impl NodeLinks) -> fmt::Result {
     let Placed { node, policies, x, y } = placed;
     let is_fine = matches!(node.state, State::Serving | State::Valid);
     let (class, second) = if (is_fine || node.why.is_empty()) && node.stands_for.is_none() {
@@ -130,7 +130,7 @@ fn node(out: &mut String, placed: &Placed<'_>, leads: &impl Leads) -> fmt::Resul
 }
 
 /// Opens a node's element, with a title for screen readers and tooltips.
-fn open(out: &mut String, node: &Node, leads: &impl Leads) -> fmt::Result {
+fn open(out: &mut String, node: &Node, leads: &impl NodeLinks) -> fmt::Result {
     let more = if node.stands_for.is_some() { " more" } else { "" };
     if let Some(to) = leads.to(node) {
         write!(out, "<a href=\"{}\">", escaped(&to))?;
@@ -138,7 +138,7 @@ fn open(out: &mut String, node: &Node, leads: &impl Leads) -> fmt::Result {
     write!(out, "<g class=\"{}{more}\"><title>{}</title>", node.state.name(), escaped(&node.in_words()))
 }
 
-fn close(out: &mut String, node: &Node, leads: &impl Leads) -> fmt::Result {
+fn close(out: &mut String, node: &Node, leads: &impl NodeLinks) -> fmt::Result {
     let link = if leads.to(node).is_some() { "</a>" } else { "" };
     writeln!(out, "</g>{link}</svg>")
 }

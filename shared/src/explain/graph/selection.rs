@@ -14,7 +14,7 @@ use crate::gatewayapi::decision::{ParentDecision, ParentOutcome, RouteFragment, 
 use crate::gatewayapi::engine::assembly::RouteId;
 use crate::gatewayapi::engine::policy_index::Decider;
 use crate::gatewayapi::parent::{Parent, ParentKind};
-use crate::gatewayapi::status::places::Places;
+use crate::gatewayapi::status::places::PolicyAncestors;
 
 /// The objects that the caller may read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -191,8 +191,10 @@ impl Selection {
                     (*kind, vec![ObjectKey::new(namespace, name)], section.as_deref())
                 }
                 Target::Selected { kind, .. } => {
-                    let places =
-                        Places { resources: &facts.outcome.resources, translation: &facts.outcome.translation };
+                    let places = PolicyAncestors {
+                        resources: &facts.outcome.resources,
+                        translation: &facts.outcome.translation,
+                    };
                     (*kind, places.selected(policy, *kind), None)
                 }
             };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::judge::Judge;
+use super::judge::StateResolver;
 use super::links::Links;
 use super::node::Tier;
 use super::part::Part;
@@ -10,11 +10,11 @@ use crate::explain::status::State;
 
 /// Keeps the worst `limit` parts of each tier. The rest are collapsed into a count below their parent, and their
 /// descendants are dropped.
-pub(super) fn counted(links: Links, limit: usize, judge: &Judge<'_>) -> Links {
+pub(super) fn counted(links: Links, limit: usize, judge: &StateResolver<'_>) -> Links {
     Tier::ALL.into_iter().fold(links, |links, tier| of_tier(links, tier, limit, judge))
 }
 
-fn of_tier(links: Links, tier: Tier, limit: usize, judge: &Judge<'_>) -> Links {
+fn of_tier(links: Links, tier: Tier, limit: usize, judge: &StateResolver<'_>) -> Links {
     let parts: Vec<&Part> = links.parts().filter(|part| part.tier() == tier && part.stands_for().is_none()).collect();
     if parts.len() <= limit {
         return links;

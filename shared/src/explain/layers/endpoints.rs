@@ -1,6 +1,6 @@
 //! Findings for endpoints that are ready according to service discovery but fail in Envoy.
 
-use crate::explain::facts::evidence::{AdminFacts, Ailing, Ailment};
+use crate::explain::facts::evidence::{AdminFacts, EndpointFailure, FailingEndpoint};
 use crate::explain::findings as catalogue;
 use crate::explain::report::{Finding, Severity, Subject};
 use crate::explain::words::age;
@@ -9,8 +9,8 @@ use crate::explain::words::age;
 const NAMED: usize = 3;
 
 /// The endpoints of `cluster` that refuse connections.
-pub(super) fn dead<'a>(admin: &'a AdminFacts, cluster: &'a str) -> impl Iterator<Item = &'a Ailing> {
-    ailing(admin, cluster).filter(|it| matches!(it.what, Ailment::Refuses { .. }))
+pub(super) fn dead<'a>(admin: &'a AdminFacts, cluster: &'a str) -> impl Iterator<Item = &'a FailingEndpoint> {
+    ailing(admin, cluster).filter(|it| matches!(it.what, EndpointFailure::Refuses { .. }))
 }
 
 /// One finding for each kind of endpoint failure in `cluster`.
@@ -19,8 +19,8 @@ pub(in crate::explain) fn findings(admin: &AdminFacts, cluster: &str, subject: &
         return Vec::new();
     }
     let total = admin.endpoints.get(cluster).map_or(0, |count| count.total);
-    let of = |trouble: fn(&Ailment) -> bool, severity: Severity, (one, several): (&str, &str)| {
-        let found: Vec<&Ailing> = ailing(admin, cluster).filter(|it| trouble(&it.what)).collect();
+    let of = |trouble: fn(&EndpointFailure) -> bool, severity: Severity, (one, several): (&str, &str)| {
+        let found: Vec<&FailingEndpoint> = ailing(admin, cluster).filter(|it| trouble(&it.what)).collect();
         let cause = match (found.len(), total) {
             (1, 1) => format!("the endpoint of cluster {cluster} {one}"),
             (1, _) => format!("1 of {total} endpoints of cluster {cluster} {one}"),
@@ -33,15 +33,18 @@ pub(in crate::explain) fn findings(admin: &AdminFacts, cluster: &str, subject: &
         }
         (!found.is_empty()).then(|| finding.fix(catalogue::NO_CONNECTION.fix))
     };
-    let refuses =
-        of(|it| matches!(it, Ailment::Refuses { .. }), Severity::Error, ("takes no connection", "take no connection"));
+    let refuses = of(
+        |it| matches!(it, EndpointFailure::Refuses { .. }),
+        Severity::Error,
+        ("takes no connection", "take no connection"),
+    );
     let may = of(
-        |it| matches!(it, Ailment::MayRefuse { .. }),
+        |it| matches!(it, EndpointFailure::MayRefuse { .. }),
         Severity::Warning,
         ("may take no connection", "may take no connection"),
     );
     let fails = of(
-        |it| matches!(it, Ailment::Fails { .. }),
+        |it| matches!(it, EndpointFailure::Fails { .. }),
         Severity::Warning,
         ("answers every request with an error", "answer every request with an error"),
     );
@@ -49,27 +52,27 @@ pub(in crate::explain) fn findings(admin: &AdminFacts, cluster: &str, subject: &
 }
 
 /// The failing endpoints of `cluster`.
-pub(crate) fn ailing<'a>(admin: &'a AdminFacts, cluster: &'a str) -> impl Iterator<Item = &'a Ailing> {
+pub(crate) fn ailing<'a>(admin: &'a AdminFacts, cluster: &'a str) -> impl Iterator<Item = &'a FailingEndpoint> {
     let first = admin.ailing.partition_point(|it| it.cluster.as_str() < cluster);
     admin.ailing.iter().skip(first).take_while(move |it| it.cluster == cluster)
 }
 
 /// `10.1.0.4:8080, no connection for 40 s: the last 12 attempts failed`.
-pub(crate) fn in_words(endpoint: &Ailing) -> String {
-    let Ailing { cluster: _, address, used: _, what } = endpoint;
+pub(crate) fn in_words(endpoint: &FailingEndpoint) -> String {
+    let FailingEndpoint { cluster: _, address, used: _, what } = endpoint;
     let attempts = |number: &u64| if *number == 1 { "1 attempt".to_owned() } else { format!("{number} attempts") };
     match what {
-        Ailment::Refuses { attempts: number, seconds: None } => {
+        EndpointFailure::Refuses { attempts: number, seconds: None } => {
             format!("{address}, since it is known: {} failed, none went well", attempts(number))
         }
-        Ailment::Refuses { attempts: number, seconds: Some(seconds) } => {
+        EndpointFailure::Refuses { attempts: number, seconds: Some(seconds) } => {
             format!("{address}, for {} at least: {} failed, none went well", age((*seconds).max(1)), attempts(number))
         }
-        Ailment::MayRefuse { attempts: number } => {
+        EndpointFailure::MayRefuse { attempts: number } => {
             let then = "send it a request and ask again to be sure";
             format!("{address}: {} failed some time, and no connection is open; {then}", attempts(number))
         }
-        Ailment::Fails { requests: 1 } => format!("{address}: its only request failed"),
-        Ailment::Fails { requests } => format!("{address}: all of its {requests} requests failed"),
+        EndpointFailure::Fails { requests: 1 } => format!("{address}: its only request failed"),
+        EndpointFailure::Fails { requests } => format!("{address}: all of its {requests} requests failed"),
     }
 }

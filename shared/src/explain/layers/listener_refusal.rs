@@ -29,7 +29,7 @@ pub(super) struct Refusal {
 }
 
 /// A Route, and the Gateway or ListenerSet that one of its parentRefs names.
-struct Meeting<'a> {
+struct AttachmentContext<'a> {
     facts: &'a Facts<'a>,
     route: &'a RouteFragment,
     parent: &'a ParentDecision,
@@ -57,7 +57,7 @@ pub(super) fn no_listener(
     decisions: &[ListenerDecision],
     subject: &Subject,
 ) -> Refusal {
-    let meeting = Meeting::new(facts, route, parent, place, subject);
+    let meeting = AttachmentContext::new(facts, route, parent, place, subject);
     let mut found: Vec<(u8, String, Finding)> = Vec::new();
     for (index, decision) in decisions.iter().enumerate() {
         let (rank, (summary, finding)) = match &decision.outcome {
@@ -105,7 +105,7 @@ pub(super) fn refused_elsewhere(
     let ParentOutcome::Ours { parent: named, gateway, ir_key: _, listeners } = &parent.outcome else {
         return Vec::new();
     };
-    let meeting = Meeting::new(facts, route, parent, (named, gateway), subject);
+    let meeting = AttachmentContext::new(facts, route, parent, (named, gateway), subject);
     let refusing = listeners.iter().enumerate().filter_map(|(index, decision)| match &decision.outcome {
         ListenerOutcome::NamespaceNotAllowed { allowed } if meeting.has_common_hostnames(index) => {
             Some(meeting.namespace_not_allowed(index, decision, allowed).1)
@@ -115,7 +115,7 @@ pub(super) fn refused_elsewhere(
     refusing.map(|finding| Finding { severity: Severity::Warning, ..finding }).collect()
 }
 
-impl<'a> Meeting<'a> {
+impl<'a> AttachmentContext<'a> {
     fn new(
         facts: &'a Facts<'a>,
         route: &'a RouteFragment,

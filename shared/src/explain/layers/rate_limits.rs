@@ -4,7 +4,9 @@
 use super::delivery::proxies;
 use super::endpoints::{ailing, in_words};
 use crate::explain::facts::Facts;
-use crate::explain::facts::evidence::{AdminFacts, Ailing, Ailment, Known, ProxyFacts, RateLimitFacts};
+use crate::explain::facts::evidence::{
+    AdminFacts, EndpointFailure, FailingEndpoint, Known, ProxyFacts, RateLimitFacts,
+};
 use crate::explain::facts::provenance::Provenance;
 use crate::explain::findings as catalogue;
 use crate::explain::report::{Finding, Severity, Subject};
@@ -64,10 +66,10 @@ pub(super) fn findings(
 }
 
 /// The failing endpoints of the service, if a proxy gets a response from none of its endpoints.
-fn out_of_reach(admin: &AdminFacts) -> Option<Vec<&Ailing>> {
+fn out_of_reach(admin: &AdminFacts) -> Option<Vec<&FailingEndpoint>> {
     let count = admin.endpoints.get(CLUSTER)?;
-    let is_dead = |it: &&Ailing| it.used && !matches!(it.what, Ailment::MayRefuse { .. });
-    let dead: Vec<&Ailing> = ailing(admin, CLUSTER).filter(is_dead).collect();
+    let is_dead = |it: &&FailingEndpoint| it.used && !matches!(it.what, EndpointFailure::MayRefuse { .. });
+    let dead: Vec<&FailingEndpoint> = ailing(admin, CLUSTER).filter(is_dead).collect();
     (count.healthy <= dead.len()).then_some(dead)
 }
 
@@ -103,9 +105,9 @@ mod tests {
         Ok(found.into_iter().map(|it| (it.severity, it.cause)).collect())
     }
 
-    fn admin(sent: u64, ailment: Option<Ailment>) -> AdminFacts {
+    fn admin(sent: u64, ailment: Option<EndpointFailure>) -> AdminFacts {
         let address = "10.0.0.1:8081".to_owned();
-        let ailing = ailment.map(|what| Ailing { cluster: CLUSTER.to_owned(), address, used: true, what });
+        let ailing = ailment.map(|what| FailingEndpoint { cluster: CLUSTER.to_owned(), address, used: true, what });
         AdminFacts {
             endpoints: BTreeMap::from([(CLUSTER.to_owned(), EndpointCount { healthy: 1, total: 1 })]),
             requests: BTreeMap::from([(CLUSTER.to_owned(), Requests { since: 0, sent })]),
@@ -122,7 +124,7 @@ mod tests {
 
     #[test]
     fn one_that_cant_be_asked_is_an_outage_or_a_protection_that_is_gone() {
-        let dead = || admin(0, Some(Ailment::Refuses { attempts: 3, seconds: None }));
+        let dead = || admin(0, Some(EndpointFailure::Refuses { attempts: 3, seconds: None }));
         for (fail_closed, severity, consequence) in
             [(true, Severity::Error, "get status 500"), (false, Severity::Warning, "pass uncounted")]
         {

@@ -170,7 +170,9 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::explain::facts::evidence::{Ailing, Ailment, EndpointCount, FleetEvidence, LiveEvidence};
+    use crate::explain::facts::evidence::{
+        EndpointCount, EndpointFailure, FailingEndpoint, FleetEvidence, LiveEvidence,
+    };
     use crate::explain::facts::sources::Sources;
     use crate::explain::report::{Verdict, checkout as subject};
     use crate::pipeline::Outcome;
@@ -235,10 +237,14 @@ mod tests {
 
     #[test]
     fn an_endpoint_that_takes_no_connection_is_not_healthy() {
-        let ailing =
-            |what| Ailing { cluster: "cart".to_owned(), address: "10.1.0.4:8080".to_owned(), used: true, what };
+        let ailing = |what| FailingEndpoint {
+            cluster: "cart".to_owned(),
+            address: "10.1.0.4:8080".to_owned(),
+            used: true,
+            what,
+        };
         let say = |what| ask(Known::Is(AdminFacts { ailing: vec![ailing(what)], ..loaded() }));
-        let dead = say(Ailment::Refuses { attempts: 12, seconds: Some(40) });
+        let dead = say(EndpointFailure::Refuses { attempts: 12, seconds: Some(40) });
         assert_eq!(
             (dead.verdict, dead.summary.as_str()),
             (Verdict::No, "1 of 3 endpoints of cluster cart takes no connection")
@@ -249,7 +255,7 @@ mod tests {
             (finding.code.as_str(), said),
             ("EGX-5105", vec!["10.1.0.4:8080, for 40 s at least: 12 attempts failed, none went well", "envoy-a"])
         );
-        for warning in [Ailment::MayRefuse { attempts: 2 }, Ailment::Fails { requests: 7 }] {
+        for warning in [EndpointFailure::MayRefuse { attempts: 2 }, EndpointFailure::Fails { requests: 7 }] {
             let layer = say(warning);
             assert!(layer.verdict == Verdict::Yes && layer.has_warning(), "{layer:?}");
         }

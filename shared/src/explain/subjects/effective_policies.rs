@@ -25,7 +25,7 @@ const ATTACHMENT: [&str; 4] = ["targetRef", "targetRefs", "targetSelectors", "me
 
 /// A policy as it applies somewhere, with its merge partner and overrides.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Counting<'t> {
+struct AppliedPolicy<'t> {
     policy: &'t WrittenId,
     merged_with: Option<&'t WrittenId>,
     overrides: BTreeSet<&'t WrittenId>,
@@ -36,7 +36,7 @@ pub(in crate::explain) fn of(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> 
     let translation = &facts.outcome.translation;
     let gateways = translation.fleets.values().flat_map(|fleet| &fleet.gateways);
     let listeners = gateways.flat_map(|gateway| gateway.listeners.iter().map(move |listener| (gateway, listener)));
-    let mut found: BTreeMap<Counting<'_>, BTreeSet<String>> = BTreeMap::new();
+    let mut found: BTreeMap<AppliedPolicy<'_>, BTreeSet<String>> = BTreeMap::new();
     let mut note = |counting, place: String| found.entry(counting).or_default().extend([place]);
     match kind {
         Kind::Route(kind) => {
@@ -53,8 +53,9 @@ pub(in crate::explain) fn of(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> 
         }
         Kind::Written(kind) => {
             let asked = &WrittenId { kind, key: key.clone() };
-            let is_about =
-                |it: &Counting<'_>| it.policy == asked || it.merged_with == Some(asked) || it.overrides.contains(asked);
+            let is_about = |it: &AppliedPolicy<'_>| {
+                it.policy == asked || it.merged_with == Some(asked) || it.overrides.contains(asked)
+            };
             for (gateway, listener) in listeners {
                 let place = format!("listener {} of {}", listener.listener.name, listener.parent);
                 of_listener(facts, gateway, listener)
@@ -83,7 +84,7 @@ pub(in crate::explain) fn of(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> 
 }
 
 /// The policies that apply to a listener: the most specific of each kind, and all that patch its fleet.
-fn of_listener<'t>(facts: &Facts<'t>, gateway: &GatewayContext, listener: &ListenerContext) -> Vec<Counting<'t>> {
+fn of_listener<'t>(facts: &Facts<'t>, gateway: &GatewayContext, listener: &ListenerContext) -> Vec<AppliedPolicy<'t>> {
     let whole = Parent::gateway(gateway.gateway.key());
     let distance = |decision: &PolicyDecision| {
         let parent = Parent::named(&decision.ancestor, "")?;
@@ -99,13 +100,13 @@ fn of_listener<'t>(facts: &Facts<'t>, gateway: &GatewayContext, listener: &Liste
     let of_kind = |kind| near.iter().map(|(_, policy)| *policy).filter(move |policy| policy.kind == kind);
     let closest = KINDS.into_iter().chain([WrittenKind::ClientTrafficPolicy]).filter_map(|kind| {
         let policy = of_kind(kind).next()?;
-        Some(Counting { overrides: of_kind(kind).filter(|other| *other != policy).collect(), ..alone(policy) })
+        Some(AppliedPolicy { overrides: of_kind(kind).filter(|other| *other != policy).collect(), ..alone(policy) })
     });
     closest.chain(of_kind(WrittenKind::EnvoyPatchPolicy).map(alone)).collect()
 }
 
 /// The policies that apply to a Route, each with where it applies.
-fn of_route<'t>(facts: &Facts<'t>, route: &'t RouteFragment) -> Vec<(Counting<'t>, String)> {
+fn of_route<'t>(facts: &Facts<'t>, route: &'t RouteFragment) -> Vec<(AppliedPolicy<'t>, String)> {
     let mut found = Vec::new();
     for parent in &route.parents {
         let ParentOutcome::Ours { gateway, listeners, .. } = &parent.outcome else { continue };
@@ -125,7 +126,7 @@ fn of_route<'t>(facts: &Facts<'t>, route: &'t RouteFragment) -> Vec<(Counting<'t
                     let is_everywhere = met.policies.iter().all(|all| all.iter().any(|it| it.policy == applied.policy));
                     let rules = if is_everywhere { "every rule".to_owned() } else { format!("spec.rules[{rule}]") };
                     let counting =
-                        Counting { policy: &applied.policy, merged_with: applied.merged_with.as_ref(), overrides };
+                        AppliedPolicy { policy: &applied.policy, merged_with: applied.merged_with.as_ref(), overrides };
                     found.push((counting, format!("{rules} at {place}")));
                 }
             }
@@ -139,8 +140,8 @@ fn of_route<'t>(facts: &Facts<'t>, route: &'t RouteFragment) -> Vec<(Counting<'t
     found
 }
 
-const fn alone(policy: &WrittenId) -> Counting<'_> {
-    Counting { policy, merged_with: None, overrides: BTreeSet::new() }
+const fn alone(policy: &WrittenId) -> AppliedPolicy<'_> {
+    AppliedPolicy { policy, merged_with: None, overrides: BTreeSet::new() }
 }
 
 /// Whether the policy holds its target. An invalid policy still does, and so blocks others.
@@ -150,7 +151,7 @@ fn has_place(decision: &PolicyDecision) -> bool {
 
 fn told(
     facts: &Facts<'_>,
-    Counting { policy, merged_with, overrides }: Counting<'_>,
+    AppliedPolicy { policy, merged_with, overrides }: AppliedPolicy<'_>,
     places: BTreeSet<String>,
     may_read: impl Fn(&WrittenId) -> bool,
 ) -> EffectivePolicy {

@@ -23,10 +23,10 @@ pub(in crate::explain) fn layers(
     place: usize,
 ) -> Vec<Layer> {
     let subject = facts.subject(route.kind.kind(), &route.key);
-    let own = Matter::new(route, place, &format!("spec.rules[{place}]"));
-    let others: Vec<Matter<'_>> = rules(route)
+    let own = FindingScope::new(route, place, &format!("spec.rules[{place}]"));
+    let others: Vec<FindingScope<'_>> = rules(route)
         .filter(|other| *other != place)
-        .map(|other| Matter::new(route, other, &format!("spec.rules[{other}]")))
+        .map(|other| FindingScope::new(route, other, &format!("spec.rules[{other}]")))
         .collect();
     let is_ours = |it: &Finding| own.covers(it, &subject) || !others.iter().any(|other| other.covers(it, &subject));
     let of = |layer: &Layer| match layer.name {
@@ -90,7 +90,7 @@ pub(in crate::explain) fn of_backend(
     backend: &Reference,
 ) -> Vec<Layer> {
     let subject = facts.subject(route.kind.kind(), &route.key);
-    let own = Matter::new(route, backend.rule, &backend.path);
+    let own = FindingScope::new(route, backend.rule, &backend.path);
     let references = whole.iter().filter(|layer| matches!(layer.name, LayerName::Attachment | LayerName::Ir));
     let mut layers: Vec<Layer> = references.map(|layer| narrowed(layer, |it| own.names(it, &subject))).collect();
     let (clusters, is_alone) = clusters_of(route, backend);
@@ -123,14 +123,14 @@ fn behind(facts: &Facts<'_>, subject: &Subject, clusters: &Provenance) -> Layer 
 }
 
 /// Matches the findings that belong to one rule or reference.
-struct Matter<'r> {
+struct FindingScope<'r> {
     path: String,
     causes: BTreeSet<&'r str>,
     /// The reasons why policies close it, worded as in findings.
     closings: BTreeSet<String>,
 }
 
-impl<'r> Matter<'r> {
+impl<'r> FindingScope<'r> {
     fn new(route: &'r RouteFragment, place: usize, path: &str) -> Self {
         let faults = route.parents.iter().flat_map(|parent| &parent.faults).map(|fault| &fault.diagnostic);
         let closed = route.parents.iter().flat_map(ParentDecision::met).flat_map(|listener| &listener.closed);

@@ -15,7 +15,7 @@ use crate::explain::words::list;
 use crate::gatewayapi::decision::{ClosedRule, ParentDecision, ParentOutcome};
 use crate::gatewayapi::policies::attachment::decision::reason;
 use crate::gatewayapi::policies::enforcement::{idle, unknown};
-use crate::gatewayapi::status::places::Places;
+use crate::gatewayapi::status::places::PolicyAncestors;
 use crate::gatewayapi::status::policies::decisions;
 use crate::ir::patch::Patched;
 use crate::similar::similar;
@@ -24,7 +24,7 @@ use crate::xds::table::ResourceType;
 /// The first place that `object` is attached to, and its layers.
 pub(in crate::explain) fn layers(facts: &Facts<'_>, object: &Written) -> (String, Vec<Layer>) {
     let subject = facts.subject_of(Kind::Written(object.id.kind), &object.id.key);
-    let places = Places { resources: &facts.outcome.resources, translation: &facts.outcome.translation };
+    let places = PolicyAncestors { resources: &facts.outcome.resources, translation: &facts.outcome.translation };
     let mut places: Vec<String> = places.of(object).iter().map(in_words).collect();
     let is_extension = object.id.kind == WrittenKind::Extension;
     if is_extension {

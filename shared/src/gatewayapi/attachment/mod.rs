@@ -5,4 +5,4 @@ pub mod kinds;
 pub mod namespaces;
 pub mod parents;
 
-pub use parents::{Meeting, parent_outcome};
+pub use parents::{AttachingRoute, parent_outcome};

@@ -12,7 +12,7 @@ use crate::gatewayapi::parent::{Parent, ParentKind};
 
 /// The route that wants to attach.
 #[derive(Clone, Copy, Debug)]
-pub struct Meeting<'r> {
+pub struct AttachingRoute<'r> {
     /// Its kind.
     pub kind: RouteKind,
     /// Its namespace.
@@ -23,7 +23,7 @@ pub struct Meeting<'r> {
     pub rules: usize,
 }
 
-impl Meeting<'_> {
+impl AttachingRoute<'_> {
     /// Whether the number of rules is valid for the kind. TCP and UDP routes have no matches, so they need exactly one
     /// rule.
     #[must_use]
@@ -37,7 +37,7 @@ impl Meeting<'_> {
 
 /// Resolves a parentRef. Attached listeners have no IR routes or policies yet: the rules are translated afterwards.
 #[must_use]
-pub fn parent_outcome(view: &View<'_>, meeting: Meeting<'_>, reference: &ParentReference) -> ParentOutcome {
+pub fn parent_outcome(view: &View<'_>, meeting: AttachingRoute<'_>, reference: &ParentReference) -> ParentOutcome {
     let Some(parent) = Parent::named(reference, meeting.namespace) else { return ParentOutcome::ForeignKind };
     let gateway = match parent.kind {
         ParentKind::Gateway => parent.key.clone(),
@@ -66,7 +66,7 @@ pub fn parent_outcome(view: &View<'_>, meeting: Meeting<'_>, reference: &ParentR
 /// One decision for each listener of `parent`, in order.
 fn listener_decisions(
     view: &View<'_>,
-    meeting: Meeting<'_>,
+    meeting: AttachingRoute<'_>,
     reference: &ParentReference,
     parent: &Parent,
     context: &GatewayContext,
@@ -90,7 +90,7 @@ fn listener_decisions(
 /// The first check that fails, or attachment (design §6 rule 4).
 fn listener_outcome(
     view: &View<'_>,
-    meeting: Meeting<'_>,
+    meeting: AttachingRoute<'_>,
     reference: &ParentReference,
     context: &GatewayContext,
     (index, listener): (usize, &ListenerContext),
@@ -188,7 +188,7 @@ pub(super) mod tests {
         let (resources, config) = (Resources::default(), Config::default());
         let view = View::new(&resources, &attachments, &config);
         let hostnames = ["shop.example.com".to_owned()];
-        let meeting = Meeting { kind: RouteKind::Http, namespace: "shop", hostnames: &hostnames, rules: 1 };
+        let meeting = AttachingRoute { kind: RouteKind::Http, namespace: "shop", hostnames: &hostnames, rules: 1 };
         match parent_outcome(&view, meeting, parent) {
             ParentOutcome::Ours { listeners, .. } => listeners.into_iter().map(|decision| decision.outcome).collect(),
             other => panic!("not ours: {other:?}"),
@@ -238,7 +238,7 @@ pub(super) mod tests {
     fn parents_of_others_are_told_apart() {
         let (resources, attachments, config) = (Resources::default(), Attachments::default(), Config::default());
         let view = View::new(&resources, &attachments, &config);
-        let meeting = Meeting { kind: RouteKind::Http, namespace: "shop", hostnames: &[], rules: 1 };
+        let meeting = AttachingRoute { kind: RouteKind::Http, namespace: "shop", hostnames: &[], rules: 1 };
         let mesh = ParentReference { kind: Some("Service".to_owned()), group: Some(String::new()), ..edge() };
         assert_eq!(parent_outcome(&view, meeting, &mesh), ParentOutcome::ForeignKind);
         let gateway = ObjectKey::new("infra", "edge");

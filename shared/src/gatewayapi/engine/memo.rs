@@ -17,7 +17,7 @@ pub struct Memo<K, V> {
     /// are always `Some`; `None` is only the lower bound of a range query.
     readers: BTreeSet<(Fingerprint, Option<Reader<K>>)>,
     /// The look-ups for external data rather than for objects, and how many results made each.
-    leading_out: FxHashMap<Read, usize>,
+    external_reads: FxHashMap<Read, usize>,
 }
 
 /// A 64-bit hash of a look-up. A collision only causes a needless recomputation.
@@ -58,12 +58,12 @@ impl<K> Eq for Reader<K> {}
 struct Entry<V> {
     value: Arc<V>,
     reads: Box<[Fingerprint]>,
-    leading_out: Box<[Read]>,
+    external_reads: Box<[Read]>,
 }
 
 impl<K, V> Default for Memo<K, V> {
     fn default() -> Self {
-        Self { entries: FxHashMap::default(), readers: BTreeSet::new(), leading_out: FxHashMap::default() }
+        Self { entries: FxHashMap::default(), readers: BTreeSet::new(), external_reads: FxHashMap::default() }
     }
 }
 
@@ -87,10 +87,10 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
 
     /// Caches `value` and its look-ups (`reads`), replacing any entry for `key`.
     pub fn put(&mut self, key: K, value: Arc<V>, reads: &[Read]) {
-        let leading_out: Box<[Read]> = reads.iter().filter(|read| read.kind.leads_out()).cloned().collect();
+        let external_reads: Box<[Read]> = reads.iter().filter(|read| read.kind.is_external()).cloned().collect();
         let reads: Box<[Fingerprint]> = reads.iter().map(Fingerprint::of).collect();
         if let Some(entry) = self.entries.get_mut(&key)
-            && (&entry.reads, &entry.leading_out) == (&reads, &leading_out)
+            && (&entry.reads, &entry.external_reads) == (&reads, &external_reads)
         {
             entry.value = value;
             return;
@@ -98,22 +98,22 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
         self.remove(&key);
         let key = Arc::new(key);
         self.readers.extend(reads.iter().map(|read| (*read, Some(Reader(Arc::clone(&key))))));
-        for read in &leading_out {
-            *self.leading_out.entry(read.clone()).or_default() += 1;
+        for read in &external_reads {
+            *self.external_reads.entry(read.clone()).or_default() += 1;
         }
-        self.entries.insert(key, Entry { value, reads, leading_out });
+        self.entries.insert(key, Entry { value, reads, external_reads });
     }
 
     /// Removes the entry for `key`.
     pub fn remove(&mut self, key: &K) {
-        let Some((key, Entry { value: _, reads, leading_out })) = self.entries.remove_entry(key) else { return };
+        let Some((key, Entry { value: _, reads, external_reads })) = self.entries.remove_entry(key) else { return };
         for read in reads {
             self.readers.remove(&(read, Some(Reader(Arc::clone(&key)))));
         }
-        for read in &leading_out {
-            match self.leading_out.get_mut(read) {
+        for read in &external_reads {
+            match self.external_reads.get_mut(read) {
                 Some(readers) if *readers > 1 => *readers -= 1,
-                _ => drop(self.leading_out.remove(read)),
+                _ => drop(self.external_reads.remove(read)),
             }
         }
     }
@@ -124,8 +124,8 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
     }
 
     /// The look-ups for external data, unordered.
-    pub fn leading_out(&self) -> impl Iterator<Item = &Read> {
-        self.leading_out.keys()
+    pub fn external_reads(&self) -> impl Iterator<Item = &Read> {
+        self.external_reads.keys()
     }
 }
 
@@ -142,10 +142,10 @@ mod tests {
         for key in [2, 1, 1] {
             memo.put(key, Arc::new(()), &asked);
         }
-        assert_eq!((memo.readers_of(&changed), memo.leading_out().count()), (vec![1, 2], 1));
+        assert_eq!((memo.readers_of(&changed), memo.external_reads().count()), (vec![1, 2], 1));
         memo.put(1, Arc::new(()), &[]);
-        assert_eq!((memo.readers_of(&changed), memo.leading_out().count()), (vec![2], 1));
+        assert_eq!((memo.readers_of(&changed), memo.external_reads().count()), (vec![2], 1));
         memo.remove(&2);
-        assert_eq!((memo.readers_of(&changed), memo.leading_out().count()), (vec![], 0));
+        assert_eq!((memo.readers_of(&changed), memo.external_reads().count()), (vec![], 0));
     }
 }

@@ -15,8 +15,8 @@ use crate::api::string_match::{StringMatch, StringMatchType};
 use crate::config::Config;
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::gatewayapi::tls_parameters;
-use crate::reading::read;
 use crate::merge::{self, strategic};
+use crate::reading::read;
 use crate::values::{AddressRange, RegularExpression, address_range};
 
 /// The condition reason for a class, Gateway or EnvoyProxy whose parameters can't be used.

@@ -12,7 +12,7 @@ use crate::api::kubernetes::labels::Labels;
 use crate::api::kubernetes::metadata::{Object as _, ObjectKey, Timestamp};
 use crate::diagnostic::Diagnostic;
 use crate::gatewayapi::parent::{Parent, ParentKind};
-use crate::gatewayapi::policies::attachment::applied::Above;
+use crate::gatewayapi::policies::attachment::applied::InheritedPolicy;
 use crate::gatewayapi::policies::attachment::decision::PolicyDecision;
 use crate::gatewayapi::policies::enforcement::Closing;
 use crate::gatewayapi::policies::security::geo_ip::Databases;
@@ -101,7 +101,7 @@ pub struct GatewayContext {
     /// What is wrong with that EnvoyProxy, with paths into it.
     pub own_envoy_proxy_faults: Vec<Diagnostic>,
     /// The BackendTrafficPolicy on the Gateway as a whole.
-    pub traffic: Option<Above>,
+    pub traffic: Option<InheritedPolicy>,
     /// Which backends share clusters.
     pub merge_backends: Option<MergeBackendsConfig>,
 }
@@ -175,7 +175,7 @@ pub struct ListenerContext {
     /// The reasons its routes fail closed, regardless of their own policies.
     pub closing_routes: Vec<Closing>,
     /// The policies its routes inherit unless they have their own policy of the same kind.
-    pub above: Vec<Above>,
+    pub above: Vec<InheritedPolicy>,
     /// The GeoIP databases used to locate its clients.
     pub geo_ip: Databases,
     /// Whether policies specific to this listener affect the clusters of its routes.

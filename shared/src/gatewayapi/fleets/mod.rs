@@ -13,7 +13,7 @@ use std::sync::Arc;
 use super::backends::client_certificate;
 use super::engine::view::View;
 use super::ip_family;
-use super::listeners::{self, GatewayInput, Listeners, OfGateway};
+use super::listeners::{self, GatewayInput, GatewayListeners, Listeners};
 use super::policies::patch::{self, Patches};
 use super::secrets::gateway_tls::{self, GatewayTls};
 use super::telemetry::{self, Observability};
@@ -174,7 +174,7 @@ fn contexts_of(
     members: &[Member],
     tls: Vec<GatewayTls>,
     observability: Vec<Observability>,
-    listeners: Vec<OfGateway>,
+    listeners: Vec<GatewayListeners>,
 ) -> Vec<Arc<GatewayContext>> {
     let neighbours = neighbours(&listeners);
     let mut served = tls.into_iter().zip(observability).zip(listeners).zip(neighbours);
@@ -182,7 +182,7 @@ fn contexts_of(
         .iter()
         .map(|member| {
             let served = if member.failed.is_none() { served.next() } else { None };
-            let (((tls, observability), OfGateway { listeners, listener_sets, traffic }), neighbours) =
+            let (((tls, observability), GatewayListeners { listeners, listener_sets, traffic }), neighbours) =
                 served.unwrap_or_default();
             Arc::new(GatewayContext {
                 ir_key: Arc::clone(&plan.ir_key),
@@ -199,7 +199,7 @@ fn contexts_of(
 }
 
 /// For each Gateway, the ready listeners with a hostname on the other Gateways that share its ports.
-fn neighbours(gateways: &[OfGateway]) -> Vec<Vec<Neighbour>> {
+fn neighbours(gateways: &[GatewayListeners]) -> Vec<Vec<Neighbour>> {
     let neighbour = |it: &ListenerContext| {
         let hostname = it.listener.hostname.clone().filter(|name| it.ready && !name.is_empty())?;
         Some(Neighbour { port: it.listener.port, hostname, ir_name: Arc::clone(&it.ir_name) })

@@ -8,7 +8,7 @@ use crate::api::gateway_api::gateway::listener::Listener;
 use crate::api::kubernetes::metadata::Object as _;
 use crate::gatewayapi::fleets::fleet::{AllowedNamespaces, RouteGroupKind};
 use crate::gatewayapi::parent::{Parent, ParentKind};
-use crate::gatewayapi::policies::attachment::applied::Above;
+use crate::gatewayapi::policies::attachment::applied::InheritedPolicy;
 use crate::gatewayapi::secrets::frontend_validation::FrontendValidation;
 use crate::ir::route::extension_ref::UnstructuredRef;
 
@@ -46,7 +46,7 @@ pub(super) struct Spec {
     pub(super) tls: Termination,
     pub(super) faults: Vec<ListenerFault>,
     /// The policies its routes inherit.
-    pub(super) above: Vec<Above>,
+    pub(super) above: Vec<InheritedPolicy>,
     /// Whether policies specific to this listener affect the clusters of its routes.
     pub(super) shapes_clusters: bool,
     /// The policies that are sent to extension servers with it.

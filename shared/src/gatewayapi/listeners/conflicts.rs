@@ -101,7 +101,7 @@ fn winner<K: PartialEq>(candidates: &[Candidate<'_>], group: &[usize], key: impl
     if let Some((first, rest)) = own.split_first() {
         return rest.iter().all(|other| key(*other) == key(*first)).then(|| key(*first));
     }
-    group.iter().copied().find(|index| !is_torn(candidates, group, *index, &key)).map(key)
+    group.iter().copied().find(|index| !conflicts_within_parent(candidates, group, *index, &key)).map(key)
 }
 
 fn stands_in(candidates: &[Candidate<'_>], index: usize, kind: ParentKind) -> bool {
@@ -109,7 +109,7 @@ fn stands_in(candidates: &[Candidate<'_>], index: usize, kind: ParentKind) -> bo
 }
 
 /// Whether the listener's parent has another listener in the group with a different `key`.
-fn is_torn<K: PartialEq>(
+fn conflicts_within_parent<K: PartialEq>(
     candidates: &[Candidate<'_>],
     group: &[usize],
     index: usize,
@@ -137,8 +137,9 @@ fn protocols<K>(candidates: &[Candidate<'_>], groups: &BTreeMap<K, Vec<usize>>, 
         // port.
         let beside_gateway = stacked.iter().any(|index| stands_in(candidates, *index, ParentKind::Gateway));
         for index in &stacked {
-            let is_torn = !beside_gateway && is_torn(candidates, &stacked, *index, protocol);
-            if winner.is_none() || stack(index) != winner || is_torn {
+            let conflicts_within_parent =
+                !beside_gateway && conflicts_within_parent(candidates, &stacked, *index, protocol);
+            if winner.is_none() || stack(index) != winner || conflicts_within_parent {
                 refuse(candidates, faults, *index, ("protocol", PROTOCOL_CONFLICT), &message);
             }
         }

@@ -29,9 +29,9 @@ use crate::api::gateway_api::gateway::listener::{Listener, ProtocolType};
 use crate::api::kubernetes::condition::Condition;
 use crate::api::kubernetes::metadata::ObjectKey;
 use crate::diagnostic::Diagnostic;
-use crate::gatewayapi::policies::attachment::applied::Above;
+use crate::gatewayapi::policies::attachment::applied::InheritedPolicy;
 use crate::gatewayapi::policies::attachment::decision::PolicyDecision;
-use crate::gatewayapi::policies::attachment::of_listener::OfListeners;
+use crate::gatewayapi::policies::attachment::of_listener::ListenerPolicies;
 use crate::ir::infra::ProxyListener;
 use crate::ir::xds::Xds;
 use crate::status;
@@ -40,7 +40,7 @@ use crate::status;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Listeners {
     /// As routes and statuses see them, by Gateway.
-    pub(super) gateways: Vec<OfGateway>,
+    pub(super) gateways: Vec<GatewayListeners>,
     /// The XdsIR, with nothing but listeners.
     pub(super) xds: Xds,
     /// The ports of the fleet.
@@ -53,21 +53,21 @@ pub(super) struct Listeners {
 
 /// The listeners of one Gateway.
 #[derive(Clone, Debug, Default)]
-pub(super) struct OfGateway {
+pub(super) struct GatewayListeners {
     /// Its own, then those of its ListenerSets.
     pub(super) listeners: Vec<ListenerContext>,
     /// The attached ListenerSets.
     pub(super) listener_sets: Vec<ObjectKey>,
     /// The BackendTrafficPolicy on it as a whole.
-    pub(super) traffic: Option<Above>,
+    pub(super) traffic: Option<InheritedPolicy>,
 }
 
 /// Translates the listeners of a fleet's Gateways; `merged` says whether they share their ports.
 pub(super) fn translate(view: &View<'_>, gateways: &[GatewayInput<'_>], merged: bool) -> Listeners {
     let parents = parents::find(view, gateways);
-    let policies: Vec<OfListeners<'_, '_>> = parents
+    let policies: Vec<ListenerPolicies<'_, '_>> = parents
         .iter()
-        .filter_map(|parent| Some(OfListeners::new(view, parent, gateways.get(parent.gateway_index)?)))
+        .filter_map(|parent| Some(ListenerPolicies::new(view, parent, gateways.get(parent.gateway_index)?)))
         .collect();
     let mut client_traffic = ClientTraffic::new(&parents);
     let candidates = candidates(view, gateways, &parents, &policies);
@@ -114,8 +114,8 @@ pub(super) fn translate(view: &View<'_>, gateways: &[GatewayInput<'_>], merged: 
 }
 
 /// For each Gateway, an entry with its attached ListenerSets and no listeners yet.
-fn taken_sets(gateways: &[GatewayInput<'_>], parents: &[ListenerParent<'_>]) -> Vec<OfGateway> {
-    let mut found = vec![OfGateway::default(); gateways.len()];
+fn taken_sets(gateways: &[GatewayInput<'_>], parents: &[ListenerParent<'_>]) -> Vec<GatewayListeners> {
+    let mut found = vec![GatewayListeners::default(); gateways.len()];
     for parent in parents.iter().filter(|parent| parent.is_taken && parent.name.kind == ParentKind::ListenerSet) {
         if let Some(of_gateway) = found.get_mut(parent.gateway_index) {
             of_gateway.listener_sets.push(parent.name.key.clone());
@@ -148,7 +148,7 @@ fn candidates<'p>(
     view: &View<'_>,
     gateways: &[GatewayInput<'p>],
     parents: &'p [ListenerParent<'_>],
-    policies: &[OfListeners<'_, '_>],
+    policies: &[ListenerPolicies<'_, '_>],
 ) -> Vec<Candidate<'p>> {
     let mut candidates = Vec::new();
     // A Gateway comes before its ListenerSets.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::api::gateway_api::references::ParentReference;
 use crate::api::kubernetes::metadata::{ObjectKey, ObjectMeta};
-use crate::gatewayapi::attachment::{Meeting, parent_outcome};
+use crate::gatewayapi::attachment::{AttachingRoute, parent_outcome};
 use crate::gatewayapi::decision::{
     FaultCondition, ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFault, RouteFragment,
     RouteKind,
@@ -13,7 +13,7 @@ use crate::gatewayapi::engine::view::View;
 use crate::gatewayapi::fleets::fleet::GatewayContext;
 use crate::gatewayapi::policies::attachment::attached::Holder;
 use crate::gatewayapi::policies::attachment::decision::{self, PolicyDecision};
-use crate::gatewayapi::policies::attachment::of_route::{AtListener, OfRoute, target_kind};
+use crate::gatewayapi::policies::attachment::of_route::{AtListener, RoutePolicies, target_kind};
 use crate::gatewayapi::policies::extension_server::OnRoute;
 use crate::gatewayapi::policies::routing::Routing;
 use crate::gatewayapi::routes::scope::Scope;
@@ -60,9 +60,9 @@ pub fn fragment<'a, T>(
 ) -> RouteFragment {
     let &Attaching { kind, key, metadata, parents, hostnames, rules: names } = route;
     let number = names.len();
-    let policies = OfRoute::find(view, kind, key, &metadata.labels);
+    let policies = RoutePolicies::find(view, kind, key, &metadata.labels);
     let extension_policies = OnRoute::find(view, Holder { kind: target_kind(kind), key, labels: &metadata.labels });
-    let meeting = Meeting { kind, namespace: &key.namespace, hostnames, rules: number };
+    let meeting = AttachingRoute { kind, namespace: &key.namespace, hostnames, rules: number };
     let mut made: Vec<Made<'_, T>> = Vec::new();
     let mut decisions = Vec::with_capacity(parents.len());
     for (index, parent) in parents.iter().enumerate() {
@@ -165,7 +165,7 @@ fn of_backends(found: Vec<PolicyDecision>, kind: RouteKind, parents: &[ParentDec
 fn apply(
     decisions: &mut [ListenerDecision],
     gateway: Option<&GatewayContext>,
-    policies: &OfRoute<'_, '_>,
+    policies: &RoutePolicies<'_, '_>,
     names: &[Option<&str>],
 ) {
     for decision in decisions {

@@ -36,7 +36,7 @@ where
                 let context = gateway.and_then(|gateway| gateway.listener(&decision.ir_name));
                 let is_apart = |rule: usize| {
                     let policies = decision.policies.get(rule).map(Vec::as_slice).unwrap_or_default();
-                    context.is_some_and(|context| shared_clusters::stands_apart(context, policies))
+                    context.is_some_and(|context| shared_clusters::needs_own_clusters(context, policies))
                 };
                 let sharing = made.iter().enumerate().filter_map(|(rule, it)| Some((rule, it.shared.as_ref()?)));
                 let (apart, sharing): (Vec<_>, Vec<_>) = sharing.partition(|(rule, _)| is_apart(*rule));

@@ -112,7 +112,7 @@ pub fn place(
             }
             let Forwarding { destination, shared } = forwarding;
             let policies = decision.policies.first().map(Vec::as_slice).unwrap_or_default();
-            let shared = shared.as_ref().filter(|_| !shared_clusters::stands_apart(context, policies));
+            let shared = shared.as_ref().filter(|_| !shared_clusters::needs_own_clusters(context, policies));
             let destination = match shared {
                 _ if !decision.closed.is_empty() => {
                     Arc::new(RouteDestination { settings: Vec::new(), ..(**destination).clone() })

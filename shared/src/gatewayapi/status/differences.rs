@@ -83,10 +83,11 @@ pub fn changed(mut resources: Resources, before: &BTreeMap<Subject, Value>, conf
         }
         let status = statuses.of(&object).unwrap_or_default();
         let was = told(was, &config.controller_name);
-        let held_before =
-            |now: &Told<'_>| was.iter().any(|it| (&it.place, it.about) == (&now.place, now.about) && it.holds());
+        let held_before = |now: &FlatCondition<'_>| {
+            was.iter().any(|it| (&it.place, it.about) == (&now.place, now.about) && it.holds())
+        };
         let mut words: Vec<&str> = Vec::new();
-        let is_accepted = |now: &&Told<'_>| ["Accepted", "ResolvedRefs"].contains(&now.about);
+        let is_accepted = |now: &&FlatCondition<'_>| ["Accepted", "ResolvedRefs"].contains(&now.about);
         let now = told(&status, &config.controller_name);
         for now in now.iter().filter(is_accepted).filter(|now| !now.holds() && held_before(now)) {
             if !words.contains(&now.message) {
@@ -148,7 +149,7 @@ fn without_effect(resources: &Resources, object: &Subject) -> Vec<String> {
 
 /// One condition of a status.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Told<'s> {
+pub struct FlatCondition<'s> {
     /// The listener, parent or ancestor it is about, `infra/edge:https`; empty for the object as a whole.
     pub place: String,
     /// Its type.
@@ -161,7 +162,7 @@ pub struct Told<'s> {
     pub message: &'s str,
 }
 
-impl Told<'_> {
+impl FlatCondition<'_> {
     fn holds(&self) -> bool {
         self.status == "True"
     }
@@ -169,7 +170,7 @@ impl Told<'_> {
 
 /// The conditions of a status, excluding parent and ancestor entries of controllers other than `controller`.
 #[must_use]
-pub fn told<'s>(status: &'s Value, controller: &str) -> Vec<Told<'s>> {
+pub fn told<'s>(status: &'s Value, controller: &str) -> Vec<FlatCondition<'s>> {
     let list = |name: &str| status.get(name).and_then(Value::as_array).into_iter().flatten();
     let text = |value: &'s Value, field: &str| value.get(field).and_then(Value::as_str).unwrap_or_default();
     let listeners = list("listeners").map(|listener| (format!("listener {}", text(listener, "name")), listener));
@@ -188,7 +189,7 @@ pub fn told<'s>(status: &'s Value, controller: &str) -> Vec<Told<'s>> {
         for condition in entry.get("conditions").and_then(Value::as_array).into_iter().flatten() {
             let [about, status, reason, message] =
                 ["type", "status", "reason", "message"].map(|field| text(condition, field));
-            found.push(Told { place: place.clone(), about, status, reason, message });
+            found.push(FlatCondition { place: place.clone(), about, status, reason, message });
         }
     }
     found

@@ -26,7 +26,7 @@ use crate::gatewayapi::translate::Translation;
 use crate::ir::served::Served;
 use crate::resources::Resources;
 use crate::status::live::{LiveFleet, LiveFleets};
-use crate::status::merge::Said;
+use crate::status::merge::DesiredStatus;
 
 /// The status of one object.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -140,7 +140,7 @@ impl Statuses<'_> {
     /// Like `of`, plus the parents whose entries must be left unchanged: our failed Gateways keep their fleets, so
     /// routes keep their previous status under them.
     #[must_use]
-    pub fn said(&self, subject: &Subject) -> Said {
+    pub fn said(&self, subject: &Subject) -> DesiredStatus {
         let mut left_alone = Vec::new();
         if let SubjectKind::Route(kind) = subject.kind
             && let Some(fragment) = self.translation.routes.get(&RouteId { kind, key: subject.key.clone() })
@@ -148,7 +148,7 @@ impl Statuses<'_> {
             let failed = fragment.parents.iter().filter(|it| matches!(it.outcome, ParentOutcome::FailedGateway { .. }));
             left_alone.extend(failed.map(|parent| value(&parent.parent)));
         }
-        Said { status: self.of(subject), left_alone }
+        DesiredStatus { status: self.of(subject), left_alone }
     }
 
     /// Whether any Gateway uses the class, in which case it must not be deleted before them.

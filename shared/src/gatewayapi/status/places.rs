@@ -17,14 +17,14 @@ use crate::resources::Resources;
 
 /// The inputs that ancestors are derived from.
 #[derive(Clone, Copy, Debug)]
-pub struct Places<'a> {
+pub struct PolicyAncestors<'a> {
     /// The objects.
     pub resources: &'a Resources,
     /// The decisions.
     pub translation: &'a Translation,
 }
 
-impl Places<'_> {
+impl PolicyAncestors<'_> {
     /// The Gateways, ListenerSets and classes of ours that a policy affects.
     #[must_use]
     pub fn of(&self, policy: &Written) -> Vec<ParentReference> {

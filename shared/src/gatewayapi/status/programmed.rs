@@ -22,7 +22,7 @@ pub(in crate::gatewayapi) fn add(
 ) {
     let nothing = LiveFleet::default();
     let fleet = fleet.unwrap_or(&nothing);
-    let asked = Asked::by(context);
+    let asked = RequestedAddresses::by(context);
     status.addresses = addresses(fleet, &asked);
     let accepted = is_true(&status.conditions, "Accepted");
     let condition = match held {
@@ -37,12 +37,12 @@ pub(in crate::gatewayapi) fn add(
 }
 
 /// The addresses with a value in a Gateway's `spec.addresses`.
-struct Asked<'a> {
+struct RequestedAddresses<'a> {
     ips: Vec<&'a str>,
     hostnames: Vec<&'a str>,
 }
 
-impl<'a> Asked<'a> {
+impl<'a> RequestedAddresses<'a> {
     fn by(context: &'a GatewayContext) -> Self {
         let (mut ips, mut hostnames) = (Vec::new(), Vec::new());
         for GatewaySpecAddress { r#type, value } in &context.gateway.spec.addresses {
@@ -61,7 +61,7 @@ impl<'a> Asked<'a> {
 }
 
 /// The Gateway's current addresses. A Gateway that isn't accepted keeps its fleet, and so its addresses.
-fn addresses(fleet: &LiveFleet, asked: &Asked<'_>) -> Vec<GatewayStatusAddress> {
+fn addresses(fleet: &LiveFleet, asked: &RequestedAddresses<'_>) -> Vec<GatewayStatusAddress> {
     let Some(LiveService { addresses, fixed }) = &fleet.service else { return Vec::new() };
     let address = |kind, value: &String| GatewayStatusAddress { r#type: Some(kind), value: value.clone() };
     if !asked.is_empty() {
@@ -82,7 +82,7 @@ fn programmed(
     context: &GatewayContext,
     accepted: bool,
     fleet: &LiveFleet,
-    asked: &Asked<'_>,
+    asked: &RequestedAddresses<'_>,
     has: usize,
     config: &Config,
 ) -> Condition {
@@ -122,7 +122,7 @@ fn programmed(
 }
 
 /// Why an address that the Gateway asks for can't be used, if one can't.
-fn unusable(fleet: &LiveFleet, asked: &Asked<'_>) -> Option<String> {
+fn unusable(fleet: &LiveFleet, asked: &RequestedAddresses<'_>) -> Option<String> {
     if let Some(name) = asked.hostnames.first() {
         return Some(format!("A Service can't be given a name, so {name:?} can't be used; ask for IP addresses"));
     }

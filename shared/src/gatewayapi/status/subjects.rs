@@ -6,7 +6,7 @@ use crate::api::kinds::{KindNames, ObjectKind};
 use crate::api::kubernetes::metadata::ObjectKey;
 use crate::api::written::{WrittenId, WrittenKind};
 use crate::gatewayapi::decision::RouteKind;
-use crate::status::merge::Claim;
+use crate::status::merge::StatusOwnership;
 
 /// A kind of object that gets a status from us, in the order in which they are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -66,12 +66,12 @@ impl SubjectKind {
 
     /// Which part of a status is ours.
     #[must_use]
-    pub const fn claim(self) -> Claim {
+    pub const fn claim(self) -> StatusOwnership {
         match self {
-            Self::GatewayClass => Claim::Conditions,
-            Self::EnvoyProxy | Self::Gateway | Self::ListenerSet | Self::Backend => Claim::All,
-            Self::Route(_) => Claim::Parents,
-            Self::Written(_) => Claim::Ancestors,
+            Self::GatewayClass => StatusOwnership::Conditions,
+            Self::EnvoyProxy | Self::Gateway | Self::ListenerSet | Self::Backend => StatusOwnership::All,
+            Self::Route(_) => StatusOwnership::Parents,
+            Self::Written(_) => StatusOwnership::Ancestors,
         }
     }
 

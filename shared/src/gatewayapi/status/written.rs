@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::object::Statuses;
-use super::places::Places;
+use super::places::PolicyAncestors;
 use crate::api::written::WrittenId;
 use crate::gatewayapi::decision::ParentDecision;
 use crate::gatewayapi::policies::attachment::decision::PolicyDecision;
@@ -42,7 +42,7 @@ pub fn not_done(resources: &Resources, translation: &Translation) -> Vec<(Writte
         let Closing { policy, field: _, covered: _, fault } = &closed.because;
         fault.iter().for_each(|fault| tell(policy, fault.to_string()));
     }
-    let places = Places { resources, translation };
+    let places = PolicyAncestors { resources, translation };
     // Nearly all policies are fully enforced, so compute ancestors only for the rest.
     let unfinished = resources.written().iter().filter_map(|object| Some((object, not_enforced(object)?)));
     for (object, words) in unfinished.filter(|(object, _)| !places.of(object).is_empty()) {

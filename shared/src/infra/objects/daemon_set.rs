@@ -18,7 +18,7 @@ pub(in crate::infra) fn daemon_set(
     let KubernetesDaemonSetSpec { patch: _, strategy, pod, container, name } = said;
     let pod = pod.clone().unwrap_or_default();
     let container = container.clone().unwrap_or_default();
-    let said = pod::Said { pod: &pod, container: &container, init_containers: &[] };
+    let said = pod::PodSettings { pod: &pod, container: &container, init_containers: &[] };
     Ok(DaemonSet {
         metadata: fleet.object_meta(name.as_deref()),
         spec: Some(DaemonSetSpec {

@@ -18,7 +18,7 @@ pub(in crate::infra) fn deployment(
     let KubernetesDeploymentSpec { patch: _, replicas, strategy, pod, container, init_containers, name } = said;
     let pod = pod.clone().unwrap_or_default();
     let container = container.clone().unwrap_or_default();
-    let said = pod::Said { pod: &pod, container: &container, init_containers };
+    let said = pod::PodSettings { pod: &pod, container: &container, init_containers };
     // With an HPA, setting replicas would undo its scaling on every apply.
     let replicas = replicas.filter(|_| fleet.kubernetes.envoy_hpa.is_none());
     Ok(Deployment {

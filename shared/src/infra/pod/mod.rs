@@ -22,7 +22,7 @@ const GRACE_SECONDS: i64 = 300;
 pub(super) const DRAIN_SECONDS: i64 = 60;
 
 /// The pod settings of a fleet's Deployment or DaemonSet.
-pub(super) struct Said<'a> {
+pub(super) struct PodSettings<'a> {
     /// The settings of the pods.
     pub(super) pod: &'a KubernetesPodSpec,
     /// The settings of the Envoy container.
@@ -35,8 +35,8 @@ pub(super) struct Said<'a> {
 ///
 /// # Errors
 /// When the bootstrap configuration can't be made.
-pub(super) fn template(fleet: &Fleet<'_>, said: &Said<'_>) -> Result<PodTemplateSpec, Vec<Diagnostic>> {
-    let Said { pod, container, init_containers } = *said;
+pub(super) fn template(fleet: &Fleet<'_>, said: &PodSettings<'_>) -> Result<PodTemplateSpec, Vec<Diagnostic>> {
+    let PodSettings { pod, container, init_containers } = *said;
     let metadata = ObjectMeta {
         labels: Some(fleet.pod_labels(&pod.labels)),
         annotations: some_if_any(pod_annotations(fleet, &pod.annotations)),

@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::api::kinds::ObjectKind;
 use crate::api::kubernetes::metadata::ObjectKey;
-use crate::schema::Instead;
+use crate::schema::Suggestion;
 
 /// A warning or error for the author of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub struct Finding {
     /// What is wrong, and what to do.
     pub message: String,
     /// A suggested correction, if there is an obvious one.
-    pub instead: Option<Box<Instead>>,
+    pub instead: Option<Box<Suggestion>>,
 }
 
 impl Finding {

@@ -10,7 +10,7 @@ use crate::api::kinds::{ObjectKind, kinds};
 use crate::api::kubernetes::metadata::Object;
 use crate::api::kubernetes::secret::Secret;
 use crate::api::written::{Document, Written, WrittenKind};
-use crate::reading::{Misfit, read};
+use crate::reading::{ReadError, read};
 
 /// Why an object can't be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +49,7 @@ macro_rules! reader {
 kinds!(reader);
 
 /// What is wrong with an object that can't be read.
-fn fault(misfit: &Misfit, kind: &str) -> Fault {
+fn fault(misfit: &ReadError, kind: &str) -> Fault {
     let path = misfit.path();
     let mut message = message_of(misfit.message());
     without_values(kind, &path, &mut message);

@@ -7,7 +7,7 @@ use super::typed::{Typed, typed, written};
 use crate::api::any_object::AnyObject;
 use crate::api::kinds::{ENVOY_GATEWAY, GATEWAY_API, KindNames, ObjectKind, kinds};
 use crate::api::written::WrittenKind;
-use crate::schema::Instead;
+use crate::schema::Suggestion;
 use crate::similar::similar;
 
 /// Generates the decoder for hand-written objects. Its messages never quote values of a Secret.
@@ -52,7 +52,7 @@ pub(super) enum Reading {
     PassedOver(String),
     /// No cluster has this kind, or this version of it. Holds the message and a suggested correction, if there is an
     /// obvious one.
-    Unheard(String, Option<Instead>),
+    HookError(String, Option<Suggestion>),
 }
 
 /// Looks a kind up.
@@ -70,8 +70,8 @@ pub(super) fn reading(api_version: &str, kind: &str) -> Reading {
             "{kind} is not read in version {version:?}, so the object is ignored; write it in {}",
             versions.join(" or ")
         );
-        let instead = Instead { path: "apiVersion".to_owned(), value: known.names().api_version().into() };
-        return Reading::Unheard(message, Some(instead));
+        let instead = Suggestion { path: "apiVersion".to_owned(), value: known.names().api_version().into() };
+        return Reading::HookError(message, Some(instead));
     }
     if (group, kind) == (ENVOY_GATEWAY, "EnvoyGateway") {
         return Reading::Configuration;
@@ -90,11 +90,11 @@ pub(super) fn reading(api_version: &str, kind: &str) -> Reading {
         return passed_over(format!("{kind} is a kind the gateway has no use for, so the object is ignored"));
     }
     let meant = in_other_case.or_else(|| similar(kind, of_group).first().copied());
-    let instead = meant.map(|meant| Instead { path: "kind".to_owned(), value: meant.into() });
+    let instead = meant.map(|meant| Suggestion { path: "kind".to_owned(), value: meant.into() });
     let meant = meant.map(|meant| format!("; did you mean {meant}?")).unwrap_or_default();
     let message = format!("unknown kind {kind} of {api_version:?}, so the object is ignored{meant}");
     if [GATEWAY_API, ENVOY_GATEWAY].contains(&group) {
-        Reading::Unheard(message, instead)
+        Reading::HookError(message, instead)
     } else {
         passed_over(message)
     }

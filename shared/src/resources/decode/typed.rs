@@ -4,7 +4,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use crate::api::written::{Document, Written, WrittenKind};
-use crate::reading::{self, Misfit, Step, path, read_noting};
+use crate::reading::{self, ReadError, Step, path, read_noting};
 
 /// A typed value or the field that failed to decode, along with the unknown fields.
 pub(super) struct Typed<T> {
@@ -29,7 +29,7 @@ pub(super) struct Mistake {
 }
 
 impl Mistake {
-    fn of(misfit: Misfit) -> Self {
+    fn of(misfit: ReadError) -> Self {
         Self { path: misfit.path(), message: message_of(misfit.message()), steps: misfit.steps().to_vec() }
     }
 }

@@ -35,7 +35,7 @@ pub struct Target {
 
 /// The result of one request at one proxy.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Said {
+pub struct ProxyResult {
     /// The proxy.
     pub proxy: String,
     /// Its response, or why there is none.
@@ -97,8 +97,8 @@ fn sendable(request: &Request) -> Result<(), String> {
 
 /// The result of a request in terms of our objects, compared with the prediction `foretold`.
 #[must_use]
-pub fn observed(facts: &Facts<'_>, foretold: &Trace, said: Said) -> Observed {
-    let Said { proxy, answer, log } = said;
+pub fn observed(facts: &Facts<'_>, foretold: &Trace, said: ProxyResult) -> Observed {
+    let ProxyResult { proxy, answer, log } = said;
     let unfinished = answer.as_ref().is_ok_and(|answer| answer.unfinished);
     let (log, unlogged) = match log {
         Ok(entry) => (Some(logged(facts, foretold, &entry, unfinished)), None),

@@ -23,11 +23,11 @@ type Judgement = Result<Changed, Arc<str>>;
 
 /// A cache of validation results, so that each response is validated once.
 #[derive(Clone, Debug, Default)]
-pub struct Judged(FxHashMap<QuestionId, (Arc<Answer>, Judgement)>);
+pub struct ValidationCache(FxHashMap<QuestionId, (Arc<Answer>, Judgement)>);
 
 /// The result of running the hooks for a fleet.
 #[derive(Clone, Debug, Default)]
-pub struct Heard {
+pub struct HookResults {
     /// All hook requests so far, answered or not.
     pub questions: Questions,
     /// The unanswered requests. The table is incomplete until there are none.
@@ -48,7 +48,7 @@ pub(super) struct Piece<'p> {
 
 /// Why a hook produced no result.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Unheard {
+pub(super) enum HookError {
     /// A server hasn't answered yet.
     Open,
     /// A fail-closed server failed.
@@ -56,17 +56,17 @@ pub(super) enum Unheard {
 }
 
 /// The state of one run of the hooks for a fleet.
-pub(super) struct Asking<'a> {
+pub(super) struct HookRunner<'a> {
     servers: &'a [ExtensionServer],
     answers: &'a Answers,
-    known: Judged,
-    judged: Judged,
-    heard: Heard,
+    known: ValidationCache,
+    judged: ValidationCache,
+    heard: HookResults,
 }
 
-impl<'a> Asking<'a> {
-    pub(super) fn new(servers: &'a [ExtensionServer], answers: &'a Answers, known: Judged) -> Self {
-        Self { servers, answers, known, judged: Judged::default(), heard: Heard::default() }
+impl<'a> HookRunner<'a> {
+    pub(super) fn new(servers: &'a [ExtensionServer], answers: &'a Answers, known: ValidationCache) -> Self {
+        Self { servers, answers, known, judged: ValidationCache::default(), heard: HookResults::default() }
     }
 
     /// The servers that registered for `hook`, in order.
@@ -86,7 +86,7 @@ impl<'a> Asking<'a> {
         piece: Piece<'_>,
         body: Bytes,
         request: impl Fn(&ExtensionServer, Bytes) -> Vec<u8>,
-    ) -> Result<Bytes, Unheard> {
+    ) -> Result<Bytes, HookError> {
         let mut body = body;
         for server in self.wanting(piece.hook) {
             if let Changed::Piece(changed) = self.ask(server, piece, request(server, body.clone()))? {
@@ -102,7 +102,7 @@ impl<'a> Asking<'a> {
         server: &ExtensionServer,
         piece: Piece<'_>,
         request: Vec<u8>,
-    ) -> Result<Changed, Unheard> {
+    ) -> Result<Changed, HookError> {
         let Piece { hook, about } = piece;
         let question =
             Question { server: Arc::clone(&server.name), hook, about: about.into(), request: request.into() };
@@ -112,7 +112,7 @@ impl<'a> Asking<'a> {
             if !self.heard.open.contains(&question) {
                 self.heard.open.push(question);
             }
-            return Err(Unheard::Open);
+            return Err(HookError::Open);
         };
         let known = self.known.0.remove(&id).or_else(|| self.judged.0.get(&id).cloned());
         let judgement = match known {
@@ -125,7 +125,7 @@ impl<'a> Asking<'a> {
             Err(error) => format!("extension server {} failed at {about}: {error}", server.name),
         };
         if !server.fail_open {
-            return Err(Unheard::Failed(error));
+            return Err(HookError::Failed(error));
         }
         self.heard.problems.push(Problem {
             object: Arc::clone(&server.name),
@@ -136,8 +136,8 @@ impl<'a> Asking<'a> {
     }
 
     /// Records a server failure as a fault, so that the fleet keeps its current configuration.
-    pub(super) fn hold_back(&mut self, unheard: Unheard) {
-        if let Unheard::Failed(error) = unheard {
+    pub(super) fn hold_back(&mut self, unheard: HookError) {
+        if let HookError::Failed(error) = unheard {
             self.heard.faults.push(Diagnostic::new(FieldPath::root(), FAILED, error));
         }
     }
@@ -148,7 +148,7 @@ impl<'a> Asking<'a> {
         self.heard.problems.push(Problem { object: route.into(), feature: FAILED_CLOSED, message });
     }
 
-    pub(super) fn end(self) -> (Heard, Judged) {
+    pub(super) fn end(self) -> (HookResults, ValidationCache) {
         (self.heard, self.judged)
     }
 }

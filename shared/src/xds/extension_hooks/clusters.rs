@@ -7,7 +7,7 @@ use std::sync::Arc;
 use prost::Message as _;
 
 use super::answers::named;
-use super::asking::{Asking, Piece, Unheard};
+use super::asking::{HookError, HookRunner, Piece};
 use super::objects::known_as;
 use crate::api::envoy_gateway::extension::XdsTranslatorHook as Hook;
 use crate::ir::route::http::HttpRoute;
@@ -16,14 +16,14 @@ use crate::proto::extension as api;
 use crate::xds::table::{ResourceType, Table};
 
 /// Clusters whose hook failed, with the error.
-pub(super) type Lost = BTreeMap<Arc<str>, String>;
+pub(super) type FailedClusters = BTreeMap<Arc<str>, String>;
 
 /// Applies the cluster and endpoints hooks. Returns the clusters that no request may be sent to.
-pub(super) fn apply(ir: &Xds, asking: &mut Asking<'_>, table: &mut Table) -> Lost {
+pub(super) fn apply(ir: &Xds, asking: &mut HookRunner<'_>, table: &mut Table) -> FailedClusters {
     if asking.wanting(Hook::Endpoints).next().is_some() {
         endpoints(ir, asking, table);
     }
-    let mut lost = Lost::new();
+    let mut lost = FailedClusters::new();
     if asking.wanting(Hook::Cluster).next().is_none() {
         return lost;
     }
@@ -39,21 +39,21 @@ pub(super) fn apply(ir: &Xds, asking: &mut Asking<'_>, table: &mut Table) -> Los
                 };
                 api::PostClusterModifyRequest { cluster, post_cluster_context: Some(context) }.encode_to_vec()
             });
-            match made.and_then(|body| named(ResourceType::Cluster, &body).map_err(Unheard::Failed)) {
+            match made.and_then(|body| named(ResourceType::Cluster, &body).map_err(HookError::Failed)) {
                 Ok(cluster) => {
                     let clusters = table.of_mut(ResourceType::Cluster);
                     clusters.remove(name);
                     clusters.insert(Arc::new(cluster));
                 }
-                Err(Unheard::Failed(error)) => drop(lost.insert(Arc::clone(name), error)),
-                Err(Unheard::Open) => {}
+                Err(HookError::Failed(error)) => drop(lost.insert(Arc::clone(name), error)),
+                Err(HookError::Open) => {}
             }
         }
     }
     lost
 }
 
-fn endpoints(ir: &Xds, asking: &mut Asking<'_>, table: &mut Table) {
+fn endpoints(ir: &Xds, asking: &mut HookRunner<'_>, table: &mut Table) {
     let of_routes: BTreeSet<&Arc<str>> = routes(ir).flat_map(clusters).collect();
     let shared = ir.backend_clusters.iter().map(|cluster| &cluster.name);
     for name in of_routes.into_iter().chain(shared) {
@@ -63,7 +63,7 @@ fn endpoints(ir: &Xds, asking: &mut Asking<'_>, table: &mut Table) {
             let context = Some(api::PostEndpointsExtensionContext {});
             api::PostEndpointsModifyRequest { load_assignment, post_endpoints_context: context }.encode_to_vec()
         });
-        match made.and_then(|body| named(ResourceType::Endpoints, &body).map_err(Unheard::Failed)) {
+        match made.and_then(|body| named(ResourceType::Endpoints, &body).map_err(HookError::Failed)) {
             Ok(endpoints) => {
                 let all = table.of_mut(ResourceType::Endpoints);
                 all.remove(name);

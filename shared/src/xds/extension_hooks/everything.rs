@@ -4,7 +4,7 @@
 use prost::Message as _;
 
 use super::answers::Changed;
-use super::asking::{Asking, Piece};
+use super::asking::{HookRunner, Piece};
 use super::objects::known_as;
 use crate::api::envoy_gateway::extension::XdsTranslatorHook as Hook;
 use crate::extension_server::Everything;
@@ -14,7 +14,7 @@ use crate::proto::extension as api;
 use crate::xds::table::{ResourceType, Table, TypeTable};
 
 /// Applies the translation hook to the whole table. `policies` are the extension policies on the fleet's Gateways.
-pub(super) fn apply(policies: &[UnstructuredRef], asking: &mut Asking<'_>, table: &mut Table) {
+pub(super) fn apply(policies: &[UnstructuredRef], asking: &mut HookRunner<'_>, table: &mut Table) {
     let piece = Piece { hook: Hook::Translation, about: "all resources" };
     for server in asking.wanting(Hook::Translation) {
         let Everything { clusters, secrets, listeners, routes } = server.everything;

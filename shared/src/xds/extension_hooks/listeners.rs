@@ -5,7 +5,7 @@ use std::sync::Arc;
 use prost::Message as _;
 
 use super::answers::named;
-use super::asking::{Asking, Piece, Unheard};
+use super::asking::{HookError, HookRunner, Piece};
 use super::objects::known_as;
 use crate::api::envoy_gateway::extension::XdsTranslatorHook as Hook;
 use crate::ir::route::extension_ref::UnstructuredRef;
@@ -16,7 +16,7 @@ use crate::xds::message::pb::listener::Listener;
 use crate::xds::table::{Resource, ResourceType, Table};
 
 /// Applies the listener hook.
-pub(super) fn apply(ir: &Xds, asking: &mut Asking<'_>, table: &mut Table) {
+pub(super) fn apply(ir: &Xds, asking: &mut HookRunner<'_>, table: &mut Table) {
     if asking.wanting(Hook::HttpListener).next().is_none() {
         return;
     }
@@ -29,7 +29,7 @@ pub(super) fn apply(ir: &Xds, asking: &mut Asking<'_>, table: &mut Table) {
             let context = Some(api::PostHttpListenerExtensionContext { extension_resources });
             api::PostHttpListenerModifyRequest { listener, post_listener_context: context }.encode_to_vec()
         });
-        match made.and_then(|body| named(ResourceType::Listener, &body).map_err(Unheard::Failed)) {
+        match made.and_then(|body| named(ResourceType::Listener, &body).map_err(HookError::Failed)) {
             // A renamed listener is added next to the original.
             Ok(listener) => table.of_mut(ResourceType::Listener).insert(Arc::new(listener)),
             Err(unheard) => asking.hold_back(unheard),

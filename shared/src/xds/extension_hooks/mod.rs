@@ -16,8 +16,8 @@ use super::table::Table;
 use crate::extension_server::Answers;
 use crate::ir::xds::Xds;
 pub use answers::unfit;
-use asking::Asking;
-pub use asking::{FAILED_CLOSED, FAILED_OPEN, Heard, Judged};
+use asking::HookRunner;
+pub use asking::{FAILED_CLOSED, FAILED_OPEN, HookResults, ValidationCache};
 pub use objects::objects_in;
 
 /// Applies all hooks to `table`. `patch` runs just before the translation hook.
@@ -25,15 +25,15 @@ pub(super) fn apply(
     ir: &Xds,
     options: &Options,
     answers: &Answers,
-    judged: &mut Judged,
+    judged: &mut ValidationCache,
     table: &mut Table,
     patch: impl FnOnce(&mut Table),
-) -> Heard {
+) -> HookResults {
     if options.extension_servers.is_empty() {
         patch(table);
-        return Heard::default();
+        return HookResults::default();
     }
-    let mut asking = Asking::new(&options.extension_servers, answers, std::mem::take(judged));
+    let mut asking = HookRunner::new(&options.extension_servers, answers, std::mem::take(judged));
     let lost = clusters::apply(ir, &mut asking, table);
     routes::apply(ir, &lost, &mut asking, table);
     listeners::apply(ir, &mut asking, table);

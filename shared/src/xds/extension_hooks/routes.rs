@@ -7,8 +7,8 @@ use bytes::Bytes;
 use prost::Message as _;
 use rustc_hash::FxHashMap;
 
-use super::asking::{Asking, Piece, Unheard};
-use super::clusters::{Lost, clusters, routes};
+use super::asking::{HookError, HookRunner, Piece};
+use super::clusters::{FailedClusters, clusters, routes};
 use super::objects::known_as;
 use crate::api::envoy_gateway::extension::XdsTranslatorHook as Hook;
 use crate::ir::route::http::HttpRoute;
@@ -17,7 +17,7 @@ use crate::proto::extension as api;
 use crate::xds::message::encode::{encode, fields, put_field};
 use crate::xds::message::pb::route::{Route, VirtualHost};
 use crate::xds::route::closed;
-use crate::xds::route::misdirected::sends_away;
+use crate::xds::route::misdirected::is_misdirected_host;
 use crate::xds::table::route_configuration::{EncodedHost, route_name};
 use crate::xds::table::virtual_hosts::{ROUTES, VIRTUAL_HOSTS};
 use crate::xds::table::{Resource, ResourceType, Table};
@@ -26,7 +26,7 @@ use crate::xds::table::{Resource, ResourceType, Table};
 type Concerned<'i> = FxHashMap<&'i str, &'i Arc<HttpRoute>>;
 
 /// Applies the route and virtual host hooks. Routes to `lost` clusters respond with 500.
-pub(super) fn apply(ir: &Xds, lost: &Lost, asking: &mut Asking<'_>, table: &mut Table) {
+pub(super) fn apply(ir: &Xds, lost: &FailedClusters, asking: &mut HookRunner<'_>, table: &mut Table) {
     let concerns =
         |route: &&Arc<HttpRoute>| !route.extension_refs.is_empty() || !route.extension_server_policies.is_empty();
     let concerned: Concerned<'_> = routes(ir).filter(concerns).map(|route| (&*route.name, route)).collect();
@@ -52,7 +52,7 @@ fn with_field(message: &Bytes, number: u32, mut change: impl FnMut(Bytes) -> Byt
     made
 }
 
-fn of_host(concerned: &Concerned<'_>, lost: &Lost, asking: &mut Asking<'_>, host: Bytes) -> Bytes {
+fn of_host(concerned: &Concerned<'_>, lost: &FailedClusters, asking: &mut HookRunner<'_>, host: Bytes) -> Bytes {
     let domains: Vec<String> = EncodedHost(&host).domains().map(str::to_owned).collect();
     let mut is_open = false;
     let made = with_field(&host, ROUTES, |route| {
@@ -60,11 +60,11 @@ fn of_host(concerned: &Concerned<'_>, lost: &Lost, asking: &mut Asking<'_>, host
         let Some(source) = concerned.get(name.as_str()) else { return route };
         match of_route(source, &domains, lost, asking, route.clone()) {
             Ok(route) => route,
-            Err(Unheard::Failed(error)) => {
+            Err(HookError::Failed(error)) => {
                 asking.close(&name, &error);
                 Route::decode(route.clone()).map_or(route, |route| encode(&closed(route)).into())
             }
-            Err(Unheard::Open) => {
+            Err(HookError::Open) => {
                 is_open = true;
                 route
             }
@@ -72,7 +72,7 @@ fn of_host(concerned: &Concerned<'_>, lost: &Lost, asking: &mut Asking<'_>, host
     });
     let made = Bytes::from(made);
     // Virtual hosts that only reject misdirected requests are internal, and aren't sent to servers.
-    let is_ours = || VirtualHost::decode(made.clone()).is_ok_and(|host| sends_away(&host));
+    let is_ours = || VirtualHost::decode(made.clone()).is_ok_and(|host| is_misdirected_host(&host));
     if is_open || asking.wanting(Hook::VirtualHost).next().is_none() || is_ours() {
         return made;
     }
@@ -91,12 +91,12 @@ fn of_host(concerned: &Concerned<'_>, lost: &Lost, asking: &mut Asking<'_>, host
 fn of_route(
     source: &Arc<HttpRoute>,
     domains: &[String],
-    lost: &Lost,
-    asking: &mut Asking<'_>,
+    lost: &FailedClusters,
+    asking: &mut HookRunner<'_>,
     route: Bytes,
-) -> Result<Bytes, Unheard> {
+) -> Result<Bytes, HookError> {
     if let Some(error) = clusters(source).find_map(|name| lost.get(name)) {
-        return Err(Unheard::Failed(error.clone()));
+        return Err(HookError::Failed(error.clone()));
     }
     let piece = Piece { hook: Hook::Route, about: &format!("route {}", source.name) };
     asking.put(piece, route, |server, route| {

@@ -15,7 +15,7 @@ use crate::xds::message::pb::core::{HeaderValue, HeaderValueOption};
 use crate::xds::message::pb::route::Route;
 use crate::xds::message::pb::tls::Secret;
 use crate::xds::table::ResourceType;
-use crate::xds::{Cache, Judged, Options, Translated, translate};
+use crate::xds::{Cache, Options, Translated, ValidationCache, translate};
 
 /// A fleet with a route that refers to an object of each of two kinds, and one that refers to nothing.
 fn ir() -> Arc<Xds> {
@@ -45,7 +45,7 @@ fn server(name: &str, kind: &str, hooks: &[&str], fail_open: bool) -> serde_json
 /// Has everything answered that is asked. Returns what came of it, and what was asked in each round.
 fn settled(options: &Options, answer: impl Fn(&Question) -> Answer) -> (Translated, Vec<Vec<String>>) {
     let draft = translate(&ir(), options, &mut Cache::default()).unwrap();
-    let (mut answers, mut judged, mut rounds) = (Answers::new(), Judged::default(), Vec::new());
+    let (mut answers, mut judged, mut rounds) = (Answers::new(), ValidationCache::default(), Vec::new());
     loop {
         let translated = draft.finish(options, &answers, &mut judged);
         if translated.heard.open.is_empty() {
@@ -121,7 +121,7 @@ fn an_answer_without_the_route_leaves_it_as_it_is() {
     let options = options(json!([server("a", "One", &["Route", "Cluster"], false)]));
     let (translated, rounds) = settled(&options, |_| Answer::Given(Vec::new().into()));
     let plain = translate(&ir(), &Options::default(), &mut Cache::default()).unwrap();
-    let plain = plain.finish(&Options::default(), &Answers::new(), &mut Judged::default());
+    let plain = plain.finish(&Options::default(), &Answers::new(), &mut ValidationCache::default());
     assert_eq!(translated.table, plain.table);
     assert_eq!(rounds[0].len(), 2, "{rounds:?}");
 }

@@ -40,7 +40,7 @@ pub(in crate::xds) fn host(listener: &HttpListener, domains: Vec<String>) -> Vir
 }
 
 /// Whether `host` is the virtual host for misdirected requests.
-pub(crate) fn sends_away(host: &VirtualHost) -> bool {
+pub(crate) fn is_misdirected_host(host: &VirtualHost) -> bool {
     host.routes.first().is_some_and(|route| route.name == NAME)
 }
 
@@ -70,7 +70,7 @@ mod tests {
         assert_eq!(names_of_others(&exact, &port), ["*", "b.example.com"], "whoever isn't known here is the other's");
         assert_eq!(names_of_others(&apart, &port), [] as [&str; 0]);
         let host = host(&any, vec!["a.example.com".to_owned()]);
-        assert!(sends_away(&host) && !sends_away(&VirtualHost::default()));
+        assert!(is_misdirected_host(&host) && !is_misdirected_host(&VirtualHost::default()));
         assert!(matches!(&host.routes[0].action, Some(route::Action::DirectResponse(away)) if away.status == 421));
     }
 }

@@ -19,7 +19,7 @@ pub(in crate::xds) struct Registry {
     /// Resources with several contributors: each content, and how many contribute it.
     shared: FxHashMap<Key, Vec<(Arc<Resource>, usize)>>,
     /// The shared resources whose contributors disagree on the content.
-    contested: FxHashSet<Key>,
+    conflicts: FxHashSet<Key>,
 }
 
 impl Registry {
@@ -37,7 +37,7 @@ impl Registry {
                 Some((_, count)) => *count += 1,
                 None => {
                     contents.push((Arc::clone(resource), 1));
-                    self.contested.insert(key);
+                    self.conflicts.insert(key);
                 }
             }
             return;
@@ -50,7 +50,7 @@ impl Registry {
             self.shared.insert(key, vec![(Arc::clone(only), 2)]);
         } else {
             let contents = vec![(Arc::clone(only), 1), (Arc::clone(resource), 1)];
-            self.contested.insert(key.clone());
+            self.conflicts.insert(key.clone());
             self.shared.insert(key, contents);
         }
     }
@@ -73,7 +73,7 @@ impl Registry {
         }
         if let [(content, count)] = contents.as_slice() {
             self.table.of_mut(*kind).insert(Arc::clone(content));
-            self.contested.remove(&key);
+            self.conflicts.remove(&key);
             if *count == 1 {
                 self.shared.remove(&key);
             }
@@ -82,11 +82,11 @@ impl Registry {
 
     /// Resolves each conflict in favor of the first contributor. `contributions` are all contributions, in order. Does
     /// no work if there are no conflicts.
-    pub(in crate::xds) fn settle<'a>(&mut self, contributions: impl Iterator<Item = &'a Contribution>) {
-        if self.contested.is_empty() {
+    pub(in crate::xds) fn resolve_conflicts<'a>(&mut self, contributions: impl Iterator<Item = &'a Contribution>) {
+        if self.conflicts.is_empty() {
             return;
         }
-        let mut open = self.contested.clone();
+        let mut open = self.conflicts.clone();
         for (kind, resource) in contributions {
             if open.is_empty() {
                 return;
@@ -133,10 +133,10 @@ mod tests {
         let (first, second) = (cluster(b"1"), cluster(b"2"));
         registry.add(&second);
         registry.add(&first);
-        registry.settle([&first, &second].into_iter());
+        registry.resolve_conflicts([&first, &second].into_iter());
         assert_eq!(content(&registry), Some(b"1".to_vec()));
         registry.remove(&first);
-        registry.settle([&second].into_iter());
+        registry.resolve_conflicts([&second].into_iter());
         assert_eq!(content(&registry), Some(b"2".to_vec()));
         registry.remove(&second);
         assert_eq!(content(&registry), None);

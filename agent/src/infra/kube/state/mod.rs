@@ -17,7 +17,7 @@ use super::diff::{self, Action, Applied, Decision, Situation};
 use super::existing::Store;
 use super::kinds::Id;
 use super::live::{self, Nodes};
-use super::watches::{Change, Seen, Source};
+use super::watches::{Change, Source, WatchEvent};
 use crate::program::backoff::Backoff;
 
 #[cfg(test)]
@@ -122,28 +122,30 @@ impl State {
     }
 
     /// Applies a watch event.
-    pub(super) fn see(&mut self, seen: Seen) {
+    pub(super) fn see(&mut self, seen: WatchEvent) {
         match seen {
-            Seen::Objects(source, change) => {
+            WatchEvent::Objects(source, change) => {
                 let concerned = self.see_objects(source, change);
                 self.dirty.extend(concerned.iter().cloned());
                 self.touched.extend(concerned);
             }
-            Seen::Authority(Change::All(found)) => self.set_authority(found.into_iter().next().map(|((), pem)| pem)),
-            Seen::Authority(Change::Set((), pem)) => self.set_authority(Some(pem)),
-            Seen::Authority(Change::Gone(())) => self.set_authority(None),
-            Seen::Nodes(change) => {
+            WatchEvent::Authority(Change::All(found)) => {
+                self.set_authority(found.into_iter().next().map(|((), pem)| pem))
+            }
+            WatchEvent::Authority(Change::Set((), pem)) => self.set_authority(Some(pem)),
+            WatchEvent::Authority(Change::Gone(())) => self.set_authority(None),
+            WatchEvent::Nodes(change) => {
                 self.nodes_seen = true;
                 apply_change(&mut self.nodes.nodes, change, |_| true);
                 self.touch_all();
             }
-            Seen::Endpoints(source, change) => {
+            WatchEvent::Endpoints(source, change) => {
                 let watched =
                     |(namespace, _): &(String, String)| source.namespace.as_ref().is_none_or(|it| it == namespace);
                 apply_change(&mut self.nodes.endpoints, change, watched);
                 self.touch_all();
             }
-            Seen::Authority(Change::Blind(words)) => tracing::warn!("{words}"),
+            WatchEvent::Authority(Change::Blind(words)) => tracing::warn!("{words}"),
         }
     }
 

@@ -22,7 +22,7 @@ use crate::infra::kube::diff::Action;
 use crate::infra::kube::existing::Existing;
 use crate::infra::kube::kinds::Id;
 use crate::infra::kube::state::State;
-use crate::infra::kube::watches::{Change, Seen, Source};
+use crate::infra::kube::watches::{Change, Source, WatchEvent};
 
 const NAMESPACE: &str = "envoy-gateway-system";
 
@@ -159,10 +159,10 @@ fn nothing_is_done_before_every_watch_has_shown_what_there_is() {
     let mut world = World::new();
     world.translated(vec![class(), gateway(json!([]))], true);
     assert!(world.settle().is_empty());
-    world.state.see(Seen::Objects(services(), Change::Blind("no right to".to_owned())));
+    world.state.see(WatchEvent::Objects(services(), Change::Blind("no right to".to_owned())));
     let news = world.state.news().unwrap();
     assert_eq!(news["n/g"].problem.as_deref(), Some("no right to"));
-    world.state.see(Seen::Objects(services(), Change::All(Vec::new())));
+    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
     assert_eq!(world.settle(), MADE);
     let news = world.state.news().unwrap();
     assert_eq!(news["n/g"].problem, None);
@@ -173,7 +173,7 @@ fn nothing_is_done_before_every_watch_has_shown_what_there_is() {
 fn running() -> World {
     let mut world = World::new();
     world.translated(vec![class(), gateway(json!([]))], true);
-    world.state.see(Seen::Objects(services(), Change::All(Vec::new())));
+    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
     assert_eq!(world.settle(), MADE);
     world
 }
@@ -182,7 +182,7 @@ fn running() -> World {
 fn objects_belong_to_the_class() {
     let mut world = World::new();
     world.translated(vec![class(), gateway(json!([]))], true);
-    world.state.see(Seen::Objects(services(), Change::All(Vec::new())));
+    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
     let tasks = world.next();
     let Some(Action::Apply(apply)) = tasks[0].1.first() else { panic!("nothing to apply") };
     assert_eq!(apply.content["metadata"]["ownerReferences"][0]["uid"], "class");
@@ -217,7 +217,7 @@ fn what_an_earlier_agent_left_is_looked_into_and_not_before_everything_was_read(
     let found: (Id, Existing) = Existing::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
     let mut world = World::new();
     world.translated(vec![class()], false);
-    world.state.see(Seen::Objects(services(), Change::All(vec![found])));
+    world.state.see(WatchEvent::Objects(services(), Change::All(vec![found])));
     assert!(world.settle().is_empty());
     world.translated(vec![class()], true);
     let tasks = world.next();
@@ -233,7 +233,7 @@ fn what_an_earlier_agent_left_is_looked_into_and_not_before_everything_was_read(
 fn a_failure_is_told_and_tried_again_later() {
     let mut world = World::new();
     world.translated(vec![class(), gateway(json!([]))], true);
-    world.state.see(Seen::Objects(services(), Change::All(Vec::new())));
+    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
     let (fleet, _) = world.next().remove(0);
     assert!(world.next().is_empty(), "one at a time for each fleet");
     world.state.done(Report { fleet, done: Vec::new(), failure: Some("refused".to_owned()) }, world.now);
@@ -259,7 +259,7 @@ fn merged_gateways_keep_their_fleet_while_the_parameters_of_the_class_are_missin
     let mut world = World::new();
     let merged = || parameters("p", json!({"mergeGateways": true}));
     world.translated(vec![class_with_parameters(), merged(), gateway(json!([]))], true);
-    world.state.see(Seen::Objects(services(), Change::All(Vec::new())));
+    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
     assert_eq!(world.settle(), MADE);
 
     world.translated(vec![class_with_parameters(), gateway(json!([]))], true);
@@ -280,7 +280,7 @@ fn a_fleet_that_was_kept_for_a_fault_goes_once_the_class_says_so() {
     let mut world = World::new();
     let merged = parameters("p", json!({"mergeGateways": true}));
     world.translated(vec![class_with_parameters(), merged, gateway(json!([]))], true);
-    world.state.see(Seen::Objects(services(), Change::All(Vec::new())));
+    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
     assert_eq!(world.settle(), MADE);
     world.translated(vec![class_with_parameters(), gateway(json!([]))], true);
     assert!(world.settle().is_empty());
@@ -296,7 +296,7 @@ fn a_fleet_keeps_its_objects_while_the_parameters_of_its_class_are_missing() {
     let mut world = World::new();
     let internal = json!({"provider": {"type": "Kubernetes", "kubernetes": {"envoyService": {"type": "ClusterIP"}}}});
     world.translated(vec![class_with_parameters(), parameters("p", internal), gateway(json!([]))], true);
-    world.state.see(Seen::Objects(services(), Change::All(Vec::new())));
+    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
     assert_eq!(world.settle(), MADE);
     world.translated(vec![class_with_parameters(), gateway(json!([]))], true);
     assert!(world.settle().is_empty(), "not even the Service, which the defaults would make public");
@@ -308,7 +308,7 @@ fn a_name_passes_to_the_fleet_that_waits_for_it() {
     let edge = || parameters("edge", fixed.clone());
     let mut world = World::new();
     world.translated(vec![class(), edge(), gateway_of_its_own("a")], true);
-    world.state.see(Seen::Objects(services(), Change::All(Vec::new())));
+    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
     assert_eq!(world.settle(), MADE);
     world.translated(vec![class(), edge(), gateway_of_its_own("a"), gateway_of_its_own("b")], true);
     assert_eq!(world.settle(), MADE[..3], "all of b but its Service, which a has");
@@ -333,9 +333,9 @@ fn who_waits_for_a_name_looks_again_when_the_object_goes() {
     let fixed = json!({"provider": {"type": "Kubernetes", "kubernetes": {"envoyService": {"name": "edge"}}}});
     let mut world = World::new();
     world.translated(vec![class(), parameters("edge", fixed), gateway_of_its_own("b")], false);
-    world.state.see(Seen::Objects(services(), Change::All(vec![(id.clone(), found)])));
+    world.state.see(WatchEvent::Objects(services(), Change::All(vec![(id.clone(), found)])));
     assert_eq!(world.settle(), MADE[..3]);
-    world.state.see(Seen::Objects(services(), Change::Gone(id)));
+    world.state.see(WatchEvent::Objects(services(), Change::Gone(id)));
     assert_eq!(world.settle(), MADE[3..]);
 }
 
@@ -349,7 +349,7 @@ fn of_two_fleets_that_want_one_name_the_one_that_has_it_keeps_it_although_it_is_
     let mut world = World::new();
     let objects = vec![class(), parameters("edge", fixed), gateway_of_its_own("a"), gateway_of_its_own("b")];
     world.translated(objects, true);
-    world.state.see(Seen::Objects(services(), Change::All(vec![found])));
+    world.state.see(WatchEvent::Objects(services(), Change::All(vec![found])));
     assert_eq!(world.settle(), [&MADE[..3], &MADE].concat());
     assert!(world.state.news().unwrap()["n/a"].problem.as_ref().unwrap().contains("belongs to the fleet n/b"));
 }
@@ -363,10 +363,10 @@ fn who_only_watches_forgets_fleets_that_are_gone() {
     }}});
     let (id, found): (Id, Existing) =
         Existing::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
-    world.state.see(Seen::Objects(services(), Change::All(vec![(id.clone(), found)])));
+    world.state.see(WatchEvent::Objects(services(), Change::All(vec![(id.clone(), found)])));
     assert!(world.state.news().unwrap().contains_key("n/g"));
     world.translated(vec![class()], true);
-    world.state.see(Seen::Objects(services(), Change::Gone(id)));
+    world.state.see(WatchEvent::Objects(services(), Change::Gone(id)));
     assert!(world.state.news().unwrap().is_empty());
     assert_eq!(world.state.remembered(), 0);
 
@@ -386,9 +386,9 @@ fn a_namespace_that_cant_be_seen_holds_up_no_fleet_elsewhere() {
     let surroundings = Surroundings { settings, gateway_namespace_mode: true };
     world.state = State::new(surroundings, [source("n"), source("gone")]);
     world.translated(vec![class(), gateway(json!([]))], true);
-    world.state.see(Seen::Objects(source("gone"), Change::Blind("no right to".to_owned())));
+    world.state.see(WatchEvent::Objects(source("gone"), Change::Blind("no right to".to_owned())));
     assert!(world.settle().is_empty());
-    world.state.see(Seen::Objects(source("n"), Change::All(Vec::new())));
+    world.state.see(WatchEvent::Objects(source("n"), Change::All(Vec::new())));
     assert!(world.settle().contains(&"apply Deployment".to_owned()));
     assert_eq!(world.state.news().unwrap()["n/g"].problem, None);
 }
@@ -397,7 +397,7 @@ fn a_namespace_that_cant_be_seen_holds_up_no_fleet_elsewhere() {
 fn work_that_breaks_off_is_done_again() {
     let mut world = World::new();
     world.translated(vec![class(), gateway(json!([]))], true);
-    world.state.see(Seen::Objects(services(), Change::All(Vec::new())));
+    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
     let (fleet, _) = world.next().remove(0);
     world.state.broke_off(fleet, "a panic", world.now);
     world.now = world.state.wake_at().unwrap();

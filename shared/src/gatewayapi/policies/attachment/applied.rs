@@ -73,7 +73,7 @@ impl Applied {
     }
 
     /// Whether the rules it closes also get the parent policy, as in Envoy Gateway. Never true for a SecurityPolicy.
-    pub(super) fn gives_way(&self) -> bool {
+    pub(super) fn falls_back_to_parent(&self) -> bool {
         match self.policy.kind {
             WrittenKind::BackendTrafficPolicy => !self.faults.is_empty(),
             WrittenKind::EnvoyExtensionPolicy => self.effect.is_none(),
@@ -139,7 +139,7 @@ impl Applied {
 
 /// A policy that a listener's routes inherit unless they have their own of that kind.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Above {
+pub struct InheritedPolicy {
     /// The policy, which route policies may be merged with.
     pub policy: Arc<Written>,
     /// Its translation, unmerged.

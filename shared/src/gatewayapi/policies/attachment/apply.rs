@@ -14,7 +14,7 @@ use crate::gatewayapi::policies::attachment::spec::INVALID;
 use crate::gatewayapi::policies::backend_traffic;
 use crate::gatewayapi::policies::enforcement::{Closing, Covered, closings};
 use crate::gatewayapi::policies::extension::{self, Extensions};
-use crate::gatewayapi::policies::security::{self, Guards};
+use crate::gatewayapi::policies::security::{self, SecurityEffect};
 use crate::merge::{self, strategic};
 
 /// Translates a policy, merged with `above` if given.
@@ -30,7 +30,7 @@ pub(super) fn apply(view: &View<'_>, place: Place<'_>, policy: &Written, above: 
             (Some(Effect::Traffic(Box::new(effect))), faults, true)
         }
         WrittenKind::SecurityPolicy => {
-            let Guards { features, faults, closes } = security::effect(view, &source);
+            let SecurityEffect { features, faults, closes } = security::effect(view, &source);
             (Some(Effect::Security(Arc::new(features))), faults, closes)
         }
         WrittenKind::EnvoyExtensionPolicy => {

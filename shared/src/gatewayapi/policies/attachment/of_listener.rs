@@ -8,7 +8,7 @@ use crate::gatewayapi::fleets::fleet::ListenerContext;
 use crate::gatewayapi::listeners::candidate::GatewayInput;
 use crate::gatewayapi::listeners::parents::ListenerParent;
 use crate::gatewayapi::parent::ParentKind;
-use crate::gatewayapi::policies::attachment::applied::{Above, KINDS, shapes_clusters};
+use crate::gatewayapi::policies::attachment::applied::{InheritedPolicy, KINDS, shapes_clusters};
 use crate::gatewayapi::policies::attachment::apply::apply;
 use crate::gatewayapi::policies::attachment::attached::{Attached, refusal, winner};
 use crate::gatewayapi::policies::attachment::decision::PolicyDecision;
@@ -17,13 +17,13 @@ use crate::gatewayapi::policies::attachment::source::Place;
 
 /// The route-level policies attached to one Gateway or ListenerSet.
 #[derive(Debug)]
-pub(in crate::gatewayapi) struct OfListeners<'p, 'a> {
+pub(in crate::gatewayapi) struct ListenerPolicies<'p, 'a> {
     pub(in crate::gatewayapi) parent: &'p ListenerParent<'a>,
     /// The winning policies, each with its section.
-    above: Vec<(Option<&'a str>, Above)>,
+    above: Vec<(Option<&'a str>, InheritedPolicy)>,
 }
 
-impl<'p, 'a> OfListeners<'p, 'a> {
+impl<'p, 'a> ListenerPolicies<'p, 'a> {
     /// Translates them for the Gateway that they, or their ListenerSet, are attached to.
     pub(in crate::gatewayapi) fn new(
         view: &View<'_>,
@@ -38,14 +38,14 @@ impl<'p, 'a> OfListeners<'p, 'a> {
         let place = Place { gateway: Some(input.gateway), envoy_proxy: input.envoy_proxy, below_http: false };
         let above = attached.iter().filter(counts).map(|it| {
             let applied = Arc::new(apply(view, place, it.policy, None));
-            (it.section, Above { policy: Arc::clone(it.policy), applied })
+            (it.section, InheritedPolicy { policy: Arc::clone(it.policy), applied })
         });
         Self { parent, above: above.collect() }
     }
 
     /// The policies that the routes of `listener` inherit. For each kind: the policy on the listener, else the one on
     /// its whole parent, else (for a ListenerSet) the one on the whole Gateway.
-    pub(in crate::gatewayapi) fn above(&self, listener: &str, gateway: Option<&Self>) -> Vec<Above> {
+    pub(in crate::gatewayapi) fn above(&self, listener: &str, gateway: Option<&Self>) -> Vec<InheritedPolicy> {
         let one = |kind: WrittenKind| {
             let at = |place: &Self, section: Option<&str>| {
                 place.above.iter().find(|(there, above)| *there == section && above.policy.id.kind == kind).cloned()
@@ -57,7 +57,7 @@ impl<'p, 'a> OfListeners<'p, 'a> {
     }
 
     /// The BackendTrafficPolicy on the Gateway as a whole.
-    pub(in crate::gatewayapi) fn traffic(&self) -> Option<Above> {
+    pub(in crate::gatewayapi) fn traffic(&self) -> Option<InheritedPolicy> {
         let mut whole = self.above.iter().filter(|(place, _)| place.is_none()).map(|(_, above)| above);
         whole.find(|above| above.policy.id.kind == WrittenKind::BackendTrafficPolicy).cloned()
     }
@@ -89,7 +89,7 @@ impl<'p, 'a> OfListeners<'p, 'a> {
                 None => {
                     decision.warnings = deprecated::warnings(policy);
                     let own = self.above.iter().find(|(place, above)| place == section && above.policy.id == policy.id);
-                    if let Some((_, Above { applied, .. })) = own {
+                    if let Some((_, InheritedPolicy { applied, .. })) = own {
                         let covers = |it: &&ListenerContext| {
                             let own = it.parent == *parent;
                             it.ready

@@ -22,7 +22,7 @@ use crate::gatewayapi::policies::routing::{Routing, routing_type};
 
 /// The policies on one route.
 #[derive(Debug)]
-pub struct OfRoute<'v, 'a> {
+pub struct RoutePolicies<'v, 'a> {
     view: &'v View<'a>,
     kind: RouteKind,
     key: &'v ObjectKey,
@@ -40,7 +40,7 @@ pub struct AtListener {
     pub closed: Vec<ClosedRule>,
 }
 
-impl<'v, 'a> OfRoute<'v, 'a> {
+impl<'v, 'a> RoutePolicies<'v, 'a> {
     /// Looks up the policies attached to the route.
     #[must_use]
     pub fn find(view: &'v View<'a>, kind: RouteKind, key: &'v ObjectKey, labels: &Labels) -> Self {
@@ -92,9 +92,9 @@ impl<'v, 'a> OfRoute<'v, 'a> {
             let instead = |closed: &Arc<Applied>| {
                 let mut others =
                     above().filter(|it| it.policy.kind == closed.policy.kind && it.policy != closed.policy);
-                others.find(|it| !it.gives_way()).map(Arc::clone)
+                others.find(|it| !it.falls_back_to_parent()).map(Arc::clone)
             };
-            let instead: Vec<_> = counting.iter().filter(|it| it.gives_way()).filter_map(instead).collect();
+            let instead: Vec<_> = counting.iter().filter(|it| it.falls_back_to_parent()).filter_map(instead).collect();
             counting.extend(instead);
         } else {
             let rest = listener.above.iter().filter(|above| !counting.iter().any(|it| it.policy == above.policy.id));

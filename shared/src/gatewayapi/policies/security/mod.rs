@@ -43,7 +43,7 @@ struct Reading<'r, 'v, 's> {
 
 /// A translated policy.
 #[derive(Debug)]
-pub(super) struct Guards {
+pub(super) struct SecurityEffect {
     /// The features that could be translated.
     pub(super) features: SecurityFeatures,
     /// Its faults.
@@ -53,7 +53,7 @@ pub(super) struct Guards {
 }
 
 /// Translates a policy.
-pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> Guards {
+pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> SecurityEffect {
     let Spec { value: spec, mut faults } = source.read::<SecurityPolicySpec>();
     let SecurityPolicySpec {
         target_ref: _,
@@ -92,7 +92,7 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> Guards {
         let features = SecurityFeatures { authorization, ..SecurityFeatures::default() };
         // Leaving out CORS grants no extra access.
         let closes = faults.iter().any(|fault| fault.path.to_string() != "spec.cors");
-        return Guards { features, faults, closes };
+        return SecurityEffect { features, faults, closes };
     }
     faults.extend(oidc::check_pass_through(&spec).err().map(|fault| fault.within("spec")));
     let mut features = SecurityFeatures {
@@ -121,7 +121,7 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> Guards {
     features.ext_auth = part("extAuth", ext_auth.as_ref(), |spec| ext_auth::ext_auth(&reading, spec), &mut faults);
     let fails_open = ext_auth.as_ref().is_some_and(|spec| spec.fail_open == Some(true));
     closes |= faults.len() > known && !fails_open;
-    Guards { features, faults, closes }
+    SecurityEffect { features, faults, closes }
 }
 
 /// Whether a fault is about a field that applies only to HTTP routes.

@@ -102,7 +102,7 @@ pub fn shared(destination: &RouteDestination, names: &[Option<Arc<str>>]) -> Opt
 
 /// Whether a rule with these effective policies needs cluster settings that differ from the Gateway's.
 #[must_use]
-pub fn stands_apart(listener: &ListenerContext, policies: &[Arc<Applied>]) -> bool {
+pub fn needs_own_clusters(listener: &ListenerContext, policies: &[Arc<Applied>]) -> bool {
     let is_own = |applied: &Applied| !listener.above.iter().any(|above| above.policy.id == applied.policy);
     listener.shapes_clusters
         || policies

@@ -65,7 +65,7 @@ pub(in crate::xds) fn limit(source: &HttpRoute) -> Option<&GlobalRateLimit> {
 pub(in crate::xds) type Name = (String, Option<String>);
 
 /// One rule, from which both the proxy's actions and the rate limit service's descriptors are built.
-pub(in crate::xds) struct Counted<'r> {
+pub(in crate::xds) struct RuleDescriptor<'r> {
     /// The rule.
     pub(in crate::xds) rule: &'r RateLimitRule,
     /// The domain it is counted in.
@@ -77,7 +77,7 @@ pub(in crate::xds) struct Counted<'r> {
     alternatives: Vec<Vec<Condition>>,
 }
 
-impl Counted<'_> {
+impl RuleDescriptor<'_> {
     /// The rule's descriptor entries, outermost first.
     pub(in crate::xds) fn names(&self) -> Vec<Name> {
         let owner = (self.owner.to_owned(), Some(self.owner.to_owned()));
@@ -88,12 +88,16 @@ impl Counted<'_> {
 }
 
 /// The rules of a route on `listener`.
-pub(in crate::xds) fn counted<'r>(limit: &'r GlobalRateLimit, listener: &str, route: &'r str) -> Vec<Counted<'r>> {
+pub(in crate::xds) fn counted<'r>(
+    limit: &'r GlobalRateLimit,
+    listener: &str,
+    route: &'r str,
+) -> Vec<RuleDescriptor<'r>> {
     let GlobalRateLimit { rules } = limit;
-    let mut all: Vec<Counted<'r>> = Vec::new();
+    let mut all: Vec<RuleDescriptor<'r>> = Vec::new();
     for (index, rule) in rules.iter().enumerate() {
         let place = place_in_domain(rules, index);
-        let counted = |address: &AddressKeys| Counted {
+        let counted = |address: &AddressKeys| RuleDescriptor {
             rule,
             domain: domain(rule, listener),
             owner: if is_shared(rule) { &rule.name } else { route },
@@ -175,8 +179,8 @@ fn filter(domain: &str, source: &HcmSource<'_>, listener: &HttpListener) -> Http
 }
 
 /// Envoy's rate limit actions for one rule: for the request, and for the response cost when the stream is done.
-fn rate_limits(counted: &Counted<'_>) -> Vec<RateLimit> {
-    let Counted { rule, domain: _, owner, alternatives } = counted;
+fn rate_limits(counted: &RuleDescriptor<'_>) -> Vec<RateLimit> {
+    let RuleDescriptor { rule, domain: _, owner, alternatives } = counted;
     let mut limits = Vec::new();
     for conditions in alternatives {
         let actions =

@@ -17,7 +17,7 @@ use crate::provider::Identity;
 /// new set of objects and no translation. The watches lag behind the API server, so an object that isn't here may still
 /// exist. Query the API server before treating one as gone, and reread the object when a write conflicts.
 #[derive(Clone, Debug, Default)]
-pub struct Seen(Arc<RwLock<Objects>>);
+pub struct StatusCache(Arc<RwLock<Objects>>);
 
 #[derive(Debug, Default)]
 struct Objects {
@@ -88,7 +88,7 @@ impl SeenObject {
     }
 }
 
-impl Seen {
+impl StatusCache {
     /// The object of `kind` (as in a manifest) under `key`; `None` if our watches don't know it.
     #[must_use]
     pub fn get(&self, kind: &str, key: &ObjectKey) -> Option<SeenObject> {
@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn clones_see_what_one_of_them_puts_in() {
-        let (seen, key) = (Seen::default(), ObjectKey::new("shop", "cart"));
+        let (seen, key) = (StatusCache::default(), ObjectKey::new("shop", "cart"));
         let reader = seen.clone();
         assert!(!reader.exists("HTTPRoute", &key));
         let status = json!({"parents": [{"controllerName": "other"}]});
@@ -190,7 +190,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_status_that_changes_is_told_of_once_and_a_version_is_not() {
-        let (seen, key) = (Seen::default(), ObjectKey::new("shop", "cart"));
+        let (seen, key) = (StatusCache::default(), ObjectKey::new("shop", "cart"));
         seen.put("HTTPRoute", key.clone(), SeenObject::new("1", None));
         let mut changes = seen.changes();
         seen.put("HTTPRoute", key.clone(), SeenObject::new("2", None));
