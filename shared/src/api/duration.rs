@@ -1,4 +1,4 @@
-//! Durations as Go and the Gateway API write them: `1h2m3.5s`.
+//! Durations in the format of Go and the Gateway API: `1h2m3.5s`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -14,22 +14,22 @@ const MINUTE: i64 = 60 * SECOND;
 const HOUR: i64 = 60 * MINUTE;
 
 impl Duration {
-    /// No time at all.
+    /// A duration of zero.
     pub const ZERO: Self = Self(0);
 
-    /// So many nanoseconds.
+    /// Creates a duration from nanoseconds.
     #[must_use]
     pub const fn from_nanos(nanos: i64) -> Self {
         Self(nanos)
     }
 
-    /// So many milliseconds; saturates at about 292 years.
+    /// Creates a duration from milliseconds; saturates at about 292 years.
     #[must_use]
     pub const fn from_millis(millis: i64) -> Self {
         Self(millis.saturating_mul(MILLISECOND))
     }
 
-    /// So many seconds; saturates at about 292 years.
+    /// Creates a duration from seconds; saturates at about 292 years.
     #[must_use]
     pub const fn from_secs(seconds: i64) -> Self {
         Self(seconds.saturating_mul(SECOND))
@@ -60,14 +60,14 @@ impl Duration {
         (self.0 % SECOND) as i32
     }
 
-    /// Whether this is no time at all.
+    /// Whether the duration is zero.
     #[must_use]
     pub const fn is_zero(self) -> bool {
         self.0 == 0
     }
 }
 
-/// Text that is no duration.
+/// The error for a string that is not a valid duration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InvalidDuration(String);
 
@@ -187,7 +187,7 @@ impl schemars::JsonSchema for Duration {
         "Duration".into()
     }
 
-    /// The Gateway API's subset of what Go reads.
+    /// The subset of Go's duration syntax that the Gateway API allows.
     fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
         schemars::json_schema!({"type": "string", "pattern": "^([0-9]{1,5}(h|m|s|ms)){1,4}$"})
     }

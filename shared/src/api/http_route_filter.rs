@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::Serialize;
 
-/// Does to requests of an HTTPRoute or GRPCRoute what the Gateway API has no filter for. A rule refers to it by a
+/// Request handling for an HTTPRoute or GRPCRoute beyond the Gateway API's own filters. A rule refers to it with a
 /// filter of type `ExtensionRef`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -26,27 +26,27 @@ pub struct HttpRouteFilterResource {
     pub spec: HttpRouteFilterResourceSpec,
 }
 
-/// What an HTTPRouteFilter does. Its parts work together.
+/// What an HTTPRouteFilter does. Its fields can be combined.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct HttpRouteFilterResourceSpec {
-    /// Changes the host or path that backends see, in more ways than the filter `URLRewrite`.
+    /// Rewrites the host or path sent to backends, with more options than the `URLRewrite` filter.
     pub url_rewrite: Option<EnvoyHttpUrlRewriteFilter>,
-    /// Answers requests without a backend.
+    /// Responds to requests directly, without a backend.
     pub direct_response: Option<HttpDirectResponseFilter>,
-    /// Adds a credential to requests, by which the backend knows who sends them.
+    /// Adds a credential to requests, to authenticate them to the backend.
     pub credential_injection: Option<HttpCredentialInjectionFilter>,
-    /// Further conditions for requests of the rule, one of which they must meet besides the rule's own `matches`.
+    /// Additional match conditions for the rule. A request must meet one of them as well as the rule's own `matches`.
     #[schemars(length(max = 8))]
     pub matches: Vec<HttpRouteMatchFilter>,
 }
 
-/// Conditions that a request must meet, all of them.
+/// Conditions that a request must all meet.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("minProperties" = 1))]
 pub struct HttpRouteMatchFilter {
-    /// Cookies that a request must have, all of them.
+    /// Cookies that must all be present in the request.
     #[schemars(length(min = 1, max = 16))]
     pub cookies: Vec<HttpCookieMatch>,
 }
@@ -55,8 +55,8 @@ pub struct HttpRouteMatchFilter {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct HttpCookieMatch {
-    /// What `value` is: `Exact` (the default) the whole value, `RegularExpression` a pattern in RE2 syntax for the
-    /// whole value.
+    /// How `value` is matched against the whole cookie value: `Exact` (the default) literally, `RegularExpression` as
+    /// an RE2 pattern.
     #[schemars(extend("default" = "Exact"))]
     pub r#type: Option<CookieMatchType>,
     /// Name of the cookie.
@@ -71,28 +71,28 @@ pub struct HttpCookieMatch {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct EnvoyHttpUrlRewriteFilter {
-    /// The host that backends see, in place of the one the client asked for.
+    /// Rewrites the host sent to backends.
     pub hostname: Option<HttpHostnameModifier>,
     /// How the path is changed.
     pub path: Option<EnvoyHttpPathModifier>,
-    /// Tells backends in `X-Forwarded-Host` which host the client asked for, when `hostname` changes it. True when
+    /// Passes the client's original host to backends in `X-Forwarded-Host` when `hostname` rewrites it. True when
     /// absent.
     pub append_x_forwarded_host: Option<bool>,
 }
 
-/// The answer to requests that need no backend.
+/// A response sent directly by the proxy, without a backend.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct HttpDirectResponseFilter {
-    /// The header `Content-Type` of the answer, such as `text/html`.
+    /// `Content-Type` header of the response, such as `text/html`.
     pub content_type: Option<String>,
-    /// Body of the answer. Commands such as `%REQ(X-Request-ID)%` are filled in; write `%%` for a percent sign. None
-    /// when absent.
+    /// Body of the response. Envoy expands command operators such as `%REQ(X-Request-ID)%`; write `%%` for a percent
+    /// sign. No body when absent.
     pub body: Option<CustomResponseBody>,
-    /// Status of the answer, from 200 to 599. 200 when absent. GRPCRoutes need an error: 400 or more.
+    /// Status code of the response, from 200 to 599. 200 when absent. GRPCRoutes require an error code: 400 or higher.
     #[schemars(extend("format" = null))]
     pub status_code: Option<i64>,
-    /// Headers of the answer, in `set` and `add`. `remove` has no effect.
+    /// Response headers, in `set` and `add`. `remove` has no effect.
     pub header: Option<HttpHeaderFilter>,
 }
 
@@ -102,10 +102,10 @@ pub struct HttpDirectResponseFilter {
 pub struct HttpCredentialInjectionFilter {
     /// Header that carries the credential. `Authorization` when absent.
     pub header: Option<String>,
-    /// Replaces a credential that the client sent in that header. When absent or false, the client's goes to the
-    /// backend.
+    /// Replaces a credential that the client sent in that header. When absent or false, the client's credential is
+    /// forwarded to the backend.
     pub overwrite: Option<bool>,
-    /// Where the credential is.
+    /// Source of the credential.
     pub credential: InjectedCredential,
 }
 
@@ -113,8 +113,8 @@ pub struct HttpCredentialInjectionFilter {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct InjectedCredential {
-    /// Secret with the whole value of the header under `credential`, such as `Bearer abc`. One in another namespace
-    /// needs a ReferenceGrant there.
+    /// Secret that holds the complete header value, such as `Bearer abc`, under the key `credential`. A Secret in
+    /// another namespace requires a ReferenceGrant there.
     pub value_ref: SecretObjectReference,
 }
 
@@ -136,17 +136,17 @@ string_enum! {
     rule("!(!has(self.pathRegex) && self.type == 'PathRegex')", "type PathRegex needs pathRegex"),
 ]))]
 pub struct HttpHostnameModifier {
-    /// What becomes the host: `Header` the value of a header, `Backend` the hostname of the chosen endpoint,
+    /// Source of the new host: `Header` uses a header's value, `Backend` the hostname of the selected endpoint, and
     /// `PathRegex` a part of the path.
     pub r#type: HttpHostnameModifierType,
-    /// Name of the header, for `type: Header`, which needs it.
+    /// Name of the header. Required for `type: Header`.
     pub header: Option<String>,
-    /// How the host is made from the path, for `type: PathRegex`, which needs it.
+    /// How the host is derived from the path. Required for `type: PathRegex`.
     pub path_regex: Option<HostnamePathRegexRewrite>,
 }
 
 string_enum! {
-    /// Where the host comes from that backends see.
+    /// Source of the host sent to backends.
     pub closed enum HttpHostnameModifierType {
         Header = "Header",
         Backend = "Backend",
@@ -159,9 +159,9 @@ string_enum! {
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [exactly_for("ReplaceRegexMatch", "replaceRegexMatch")]))]
 pub struct EnvoyHttpPathModifier {
-    /// `ReplaceRegexMatch` is the only way there is. For others see the filter `URLRewrite` of HTTPRoutes.
+    /// Only `ReplaceRegexMatch` is supported. For other rewrites, use the HTTPRoute filter `URLRewrite`.
     pub r#type: EnvoyHttpPathModifierType,
-    /// What is replaced, and by what.
+    /// The pattern to replace, and its substitution.
     pub replace_regex_match: Option<ReplaceRegexMatch>,
 }
 
@@ -172,30 +172,30 @@ string_enum! {
     }
 }
 
-/// How a host is made from the path.
+/// How a host is derived from the path.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct HostnamePathRegexRewrite {
-    /// Pattern in RE2 syntax. It should match the whole path, such as `^/tenant/([a-z0-9-]+)/.*$`: what it leaves out
-    /// stays in the host.
+    /// Pattern in RE2 syntax. It should match the whole path, such as `^/tenant/([a-z0-9-]+)/.*$`: any unmatched part
+    /// of the path ends up in the host.
     #[serde(default)]
     #[schemars(length(min = 1), !default)]
     pub pattern: String,
-    /// The host, in which `\1` stands for the first group of `pattern`: `\1.example.internal`.
+    /// The new host. `\1` stands for the first capture group of `pattern`, as in `\1.example.internal`.
     #[serde(default)]
     #[schemars(length(min = 1), regex(pattern = r"^[^\r\n\x00]*$"), !default)]
     pub substitution: String,
 }
 
-/// What is replaced in the path, and by what.
+/// A regular expression replacement in the path.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReplaceRegexMatch {
-    /// Pattern in RE2 syntax. Every part of the path that it matches is replaced; the query isn't looked at.
+    /// Pattern in RE2 syntax. Every match in the path is replaced; the query string is ignored.
     #[serde(default)]
     #[schemars(length(min = 1), !default)]
     pub pattern: String,
-    /// What takes the place of each match. `\1` stands for the first group of `pattern`.
+    /// Replacement for each match. `\1` stands for the first capture group of `pattern`.
     #[serde(default)]
     #[schemars(!default)]
     pub substitution: String,

@@ -1,7 +1,7 @@
 //! Typed objects: Gateway API kinds and `gateway.envoyproxy.io` kinds, one file per kind.
 //!
-//! An object holds what its author wrote and nothing else: manifests from files never met an API server, so defaults are
-//! not filled in. Where the API has a default, a method of the type tells the value that counts.
+//! An object holds only what its author wrote: manifests from files don't pass through an API server, so defaults are
+//! not filled in. Where the API has a default, a method of the type returns the effective value.
 
 pub mod any_object;
 pub mod backend;

@@ -1,9 +1,9 @@
-//! Why somebody who has to take an object doesn't.
+//! The reason an object is rejected.
 
-/// What an object is refused for.
+/// Why an object is rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// The field at fault, from the top of the object: `spec.targetRefs[0].kind`. Empty where it isn't known.
+    /// Path of the offending field from the object's root: `spec.targetRefs[0].kind`. Empty if unknown.
     pub path: String,
     /// What is wrong, and what to do.
     pub message: String,

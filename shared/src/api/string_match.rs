@@ -3,12 +3,12 @@
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
 
-/// A text and how something is compared with it.
+/// A string to match, and how to match it.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct StringMatch {
-    /// What the value is: `Exact` (the default) the whole text, `Prefix` its beginning, `Suffix` its end,
-    /// `RegularExpression` a pattern in RE2 syntax for the whole text.
+    /// How `value` is matched: `Exact` (the default) against the whole string, `Prefix` against its beginning, `Suffix`
+    /// against its end, and `RegularExpression` as an RE2 pattern against the whole string.
     #[schemars(extend("default" = "Exact"))]
     pub r#type: Option<StringMatchType>,
     /// The text, or the pattern.

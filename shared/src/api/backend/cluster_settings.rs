@@ -1,4 +1,4 @@
-//! Settings of an upstream cluster, shared by everything that names backends.
+//! Settings of an upstream cluster, shared by everything that references backends.
 
 use crate::api::backend::circuit_breaker::CircuitBreaker;
 use crate::api::backend::connection::BackendConnection;
@@ -33,42 +33,44 @@ pub struct EnvoyBackendRef {
     /// Name of the backend.
     #[schemars(with = "ObjectName")]
     pub name: String,
-    /// Namespace of the backend, that of the referring object when absent. Another one needs a ReferenceGrant there.
+    /// Namespace of the backend. When absent, that of the referring object. Any other namespace needs a ReferenceGrant
+    /// in it.
     #[schemars(with = "NamespaceName")]
     pub namespace: Option<String>,
-    /// Port of the Service or ServiceImport, which needs one. A Backend has its own.
+    /// Port of the backend. Required for a Service or ServiceImport; a Backend defines its own ports.
     #[schemars(range(min = 1, max = 65535))]
     pub port: Option<i32>,
     /// Share of the requests, in proportion to the weights of the other backends. 1 when absent, 0 for none.
     #[schemars(range(max = 1000000), extend("default" = 1))]
     pub weight: Option<u32>,
-    /// Gets requests only when too few endpoints of the other backends are healthy. Needs `healthCheck` to notice.
+    /// Makes this a fallback, which gets requests only when too few endpoints of the other backends are healthy. Needs
+    /// `healthCheck` to detect that.
     pub fallback: Option<bool>,
 }
 
-/// How backends are spoken to.
+/// Settings for connections and requests to backends.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [PRECONNECT_BALANCERS]))]
 pub struct ClusterSettings {
-    /// How an endpoint is chosen for each request. When absent, the less busy of two random ones.
+    /// How an endpoint is chosen for each request. When absent, `LeastRequest`: the less busy of two random endpoints.
     pub load_balancer: Option<LoadBalancer>,
-    /// Sends requests again that failed. Off when absent.
+    /// Retries failed requests. Off when absent.
     pub retry: Option<Retry>,
-    /// Tells backends the client's address by the PROXY protocol, which they have to expect. Off when absent.
+    /// Sends the client's address to backends with the PROXY protocol. The backends must expect it. Off when absent.
     pub proxy_protocol: Option<ProxyProtocol>,
-    /// Sends TCP keep-alive probes on silent connections, to notice dead ones. Off when absent.
+    /// Sends TCP keep-alive probes on idle connections, to detect dead ones. Off when absent.
     pub tcp_keepalive: Option<TcpKeepalive>,
-    /// Keeps requests away from endpoints that don't work. Off when absent.
+    /// Health checks, which keep requests away from unhealthy endpoints. Off when absent.
     pub health_check: Option<HealthCheck>,
-    /// Limits how many connections, requests and retries there are at once. When absent, 1024 of each.
+    /// Limits concurrent connections, requests and retries. When absent, 1024 of each.
     pub circuit_breaker: Option<CircuitBreaker>,
-    /// How long connections and requests may take, and how long they may be silent.
+    /// Timeouts for connections and requests, including idle timeouts.
     pub timeout: Option<Timeout>,
-    /// Buffers of connections, and whether they are opened ahead of need.
+    /// Connection buffers and preconnecting.
     pub connection: Option<BackendConnection>,
-    /// How hostnames of backends are looked up.
+    /// How backend hostnames are resolved.
     pub dns: Option<Dns>,
-    /// Options of HTTP/2 with backends that speak it.
+    /// HTTP/2 options, for backends that use HTTP/2.
     pub http2: Option<Http2Settings>,
 }

@@ -4,31 +4,31 @@ use crate::api::kubernetes::quantity::Quantity;
 use crate::api::schema::constraints::Bytes;
 use schemars::JsonSchema;
 
-/// Buffers of connections to backends, and whether they are opened ahead of need.
+/// Buffers and preconnecting for connections to backends.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct BackendConnection {
-    /// How much data of one connection the proxy buffers before the sender has to wait, such as `64Ki`. 32Ki when
-    /// absent. More makes large transfers faster and takes memory for every connection.
+    /// How much data the proxy buffers per connection before it pauses the sender, such as `64Ki`. 32Ki when absent. A
+    /// larger buffer speeds up large transfers, but uses more memory per connection.
     #[schemars(with = "Bytes")]
     pub buffer_limit: Option<Quantity>,
     /// Has no effect. See `bufferLimit`.
     #[schemars(with = "Bytes")]
     pub socket_buffer_limit: Option<Quantity>,
-    /// Opens connections before requests need them, so that none has to wait for one. Off when absent.
+    /// Opens connections in advance, so that requests don't have to wait for one. Off when absent.
     pub preconnect: Option<PreconnectPolicy>,
 }
 
-/// How many connections are opened ahead of need.
+/// How many connections are opened in advance.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct PreconnectPolicy {
-    /// Connections to each endpoint, in percent of those its requests need, from 100 (none ahead) to 300. For backends
-    /// with many requests.
+    /// Connections to keep to each endpoint, as a percentage of those its requests need, from 100 (no spare ones) to
+    /// 300. Suits high-traffic backends.
     #[schemars(range(min = 100, max = 300))]
     pub per_endpoint_percent: Option<u32>,
-    /// The same for all endpoints together, from 100 to 300: connections are opened to the endpoints that are next. For
-    /// backends with few requests. Needs a `loadBalancer` of `type` `Random` or `RoundRobin`.
+    /// Like `perEndpointPercent`, but across all endpoints, from 100 to 300: connections are opened to the endpoints
+    /// that will be chosen next. Suits low-traffic backends. Needs a `loadBalancer` of `type` `Random` or `RoundRobin`.
     #[schemars(range(min = 100))]
     pub predictive_percent: Option<u32>,
 }

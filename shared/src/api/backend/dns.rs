@@ -4,22 +4,23 @@ use crate::api::duration::Duration;
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
 
-/// How hostnames of backends are looked up.
+/// How backend hostnames are resolved.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct Dns {
-    /// How often names are looked up when `respectDnsTtl` is false, or when the last answer doesn't say how long it
-    /// holds. 30s when absent.
+    /// How often hostnames are resolved when `respectDnsTtl` is false, or when the last DNS response had no TTL. 30s
+    /// when absent.
     pub dns_refresh_rate: Option<Duration>,
-    /// Looks a name up again when its DNS records have run out. True when absent. If false, `dnsRefreshRate` counts.
+    /// Resolves a hostname again when the TTL of its DNS records expires. True when absent. If false, `dnsRefreshRate`
+    /// applies.
     pub respect_dns_ttl: Option<bool>,
-    /// Addresses that are looked up: `IPv4`, `IPv6`, `IPv4Preferred` (the default) and `IPv6Preferred` for one sort and
-    /// the other if there is none, `IPv4AndIPv6` for both.
+    /// IP family to resolve. `IPv4` or `IPv6`: only that family. `IPv4Preferred` (the default) or `IPv6Preferred`: that
+    /// family, or the other if it has no address. `IPv4AndIPv6`: both.
     pub lookup_family: Option<DnsLookupFamily>,
 }
 
 string_enum! {
-    /// Which versions of IP addresses are looked up.
+    /// The IP families that hostnames are resolved to.
     pub closed enum DnsLookupFamily {
         Ipv4 = "IPv4",
         Ipv6 = "IPv6",

@@ -7,37 +7,38 @@ use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
 
-/// Options of HTTP/2.
+/// HTTP/2 options.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct Http2Settings {
-    /// How much data the other side may send for one request before the proxy has read any of it. From 65535 bytes to
-    /// 2Gi less one byte, 64Ki when absent. More makes large transfers over long distances faster.
+    /// Flow-control window of a stream: how much data the peer may send for one request before the proxy has read any
+    /// of it. From 65535 bytes to 2Gi minus one byte, 64Ki when absent. A larger window speeds up large transfers over
+    /// long distances.
     #[schemars(with = "Bytes")]
     pub initial_stream_window_size: Option<Quantity>,
-    /// The same for all requests of a connection together. 1Mi when absent.
+    /// Flow-control window of a connection, shared by all its streams. 1Mi when absent.
     #[schemars(with = "Bytes")]
     pub initial_connection_window_size: Option<Quantity>,
-    /// How many requests a connection carries at once. When absent, 100 with clients and 1024 with backends.
+    /// Maximum concurrent requests on one connection. When absent, 100 for clients and 1024 for backends.
     #[schemars(range(min = 1, max = 2147483647))]
     pub max_concurrent_streams: Option<u32>,
-    /// What ends after an invalid message: `TerminateConnection` (the default) with all its requests, or
-    /// `TerminateStream`, its own request alone.
+    /// How an invalid message is handled. `TerminateConnection` (the default) closes the connection with all its
+    /// requests. `TerminateStream` resets only the affected request.
     #[schemars(with = "String")]
     pub on_invalid_message: Option<InvalidMessageAction>,
-    /// Sends PING frames, to notice dead connections. Off when absent.
+    /// Sends PING frames to detect dead connections. Off when absent.
     pub connection_keepalive: Option<Http2KeepaliveSettings>,
 }
 
 string_enum! {
-    /// What ends after an invalid message.
+    /// Whether an invalid message ends the connection or only its stream.
     pub closed enum InvalidMessageAction {
         TerminateConnection = "TerminateConnection",
         TerminateStream = "TerminateStream",
     }
 }
 
-/// When PING frames are sent, and how long the answer may take.
+/// When PING frames are sent, and the timeout for the reply.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -47,11 +48,11 @@ string_enum! {
     ),
 ]))]
 pub struct Http2KeepaliveSettings {
-    /// Time between two PINGs. None are sent regularly when absent.
+    /// Time between two PINGs. When absent, no periodic PINGs are sent.
     pub interval: Option<Duration>,
-    /// Closes the connection when a PING isn't answered within this time. Needed, and less than `interval`.
+    /// Closes the connection when a PING isn't answered within this time. Required, and must be less than `interval`.
     pub timeout: Option<Duration>,
-    /// Makes each interval longer by a random part of up to this percentage. 15 when absent.
+    /// Lengthens each interval by a random amount of up to this percentage. 15 when absent.
     #[schemars(range(max = 100))]
     pub interval_jitter: Option<u32>,
     /// Sends a PING before the next request when the connection was idle for this long.

@@ -42,22 +42,23 @@ use std::collections::BTreeMap;
     ),
 ]))]
 pub struct LoadBalancer {
-    /// `LeastRequest`: the less busy of two random ones. `RoundRobin`: one after the other. `Random`: any.
-    /// `ConsistentHash`: always the same for requests that are alike. `BackendUtilization`: more for those that report
-    /// less load. `DynamicModule`: by code of yours.
+    /// The algorithm. `LeastRequest`: the less busy of two random endpoints. `RoundRobin`: each endpoint in turn.
+    /// `Random`: a random endpoint. `ConsistentHash`: the same endpoint for requests with the same hash key.
+    /// `BackendUtilization`: favors endpoints that report less load. `DynamicModule`: your own module chooses.
     pub r#type: LoadBalancerType,
-    /// What has to be alike for `type: ConsistentHash`, which needs it.
+    /// The part of the request to hash. Required for `type: ConsistentHash`.
     pub consistent_hash: Option<ConsistentHash>,
-    /// Options for `type: BackendUtilization`, which needs them. `{}` is enough.
+    /// Options for `type: BackendUtilization`, and required for it. `{}` is enough.
     pub backend_utilization: Option<BackendUtilization>,
-    /// The code for `type: DynamicModule`, which needs it. Not built yet: endpoints are chosen as by `LeastRequest`.
+    /// The module to use. Required for `type: DynamicModule`. Not implemented yet: endpoints are chosen as with
+    /// `LeastRequest`.
     pub dynamic_module: Option<DynamicModuleLbPolicy>,
-    /// Lets requests name their endpoint in a header. Clients can do that too, unless the header is removed before. The
-    /// balancer chooses when that endpoint isn't there.
+    /// Lets a request header select the endpoint. Clients can set that header too, unless it is removed first. If the
+    /// endpoint isn't available, the load balancer chooses one.
     pub endpoint_override: Option<EndpointOverride>,
-    /// Gives new endpoints fewer requests at first. Only with `LeastRequest`, `RoundRobin` and `BackendUtilization`.
+    /// Ramps up traffic to new endpoints gradually. Only with `LeastRequest`, `RoundRobin` and `BackendUtilization`.
     pub slow_start: Option<SlowStart>,
-    /// Which zones get how many requests: set `preferLocal` or `weightedZones`. Not with `DynamicModule`.
+    /// How requests are distributed across zones: set `preferLocal` or `weightedZones`. Not with `DynamicModule`.
     pub zone_aware: Option<ZoneAware>,
 }
 
@@ -73,7 +74,7 @@ string_enum! {
     }
 }
 
-/// What has to be alike in requests that go to the same endpoint.
+/// The part of a request to hash. Requests with the same hash go to the same endpoint.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -83,25 +84,25 @@ string_enum! {
     exactly_for("QueryParams", "queryParams"),
 ]))]
 pub struct ConsistentHash {
-    /// What has to be alike: `SourceIP` (the client's address), `Headers`, `Cookie` or `QueryParams`, with the names in
-    /// the field of that name. `Header` is deprecated.
+    /// What to hash: `SourceIP` (the client's address), or `Headers`, `Cookie` or `QueryParams`, each configured in the
+    /// field of the same name. `Header` is deprecated.
     pub r#type: ConsistentHashType,
-    /// The header that has to be alike. Deprecated: use `headers` with `type: Headers`.
+    /// The header to hash. Deprecated: use `headers` with `type: Headers`.
     pub header: Option<Header>,
-    /// Headers that have to be alike, for `type: Headers`.
+    /// Headers to hash, for `type: Headers`.
     pub headers: Vec<Option<Header>>,
-    /// Cookie that has to be alike, for `type: Cookie`.
+    /// Cookie to hash, for `type: Cookie`.
     pub cookie: Option<Cookie>,
-    /// Query parameters that have to be alike, for `type: QueryParams`.
+    /// Query parameters to hash, for `type: QueryParams`.
     pub query_params: Vec<Option<QueryParam>>,
-    /// Size of the table endpoints are looked up in, a prime number up to 5000011. 65537 when absent. It should be far
-    /// larger than the number of endpoints.
+    /// Size of the table that maps hashes to endpoints: a prime number up to 5000011. 65537 when absent. It should be
+    /// far larger than the number of endpoints.
     #[schemars(range(min = 2, max = 5000011), extend("default" = 65537))]
     pub table_size: Option<u64>,
 }
 
 string_enum! {
-    /// What has to be alike in requests that go to the same endpoint.
+    /// The part of a request to hash.
     pub closed enum ConsistentHashType {
         SourceIp = "SourceIP",
         Header = "Header",
@@ -127,32 +128,32 @@ pub struct QueryParam {
     pub name: String,
 }
 
-/// How the load that endpoints report (by ORCA) turns into their share of requests.
+/// How endpoint weights are computed from the load that endpoints report with ORCA.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct BackendUtilization {
-    /// How long an endpoint has to report before its reports count. 10s when absent.
+    /// How long an endpoint must have been reporting before its reports are used. 10s when absent.
     pub blackout_period: Option<Duration>,
-    /// Ignores what an endpoint reported longer ago than this. 3m when absent.
+    /// Ignores load reports older than this. 3m when absent.
     pub weight_expiration_period: Option<Duration>,
-    /// How often shares are computed anew. 1s when absent, at least 100ms.
+    /// How often weights are recomputed. 1s when absent, at least 100ms.
     pub weight_update_period: Option<Duration>,
-    /// How much errors count as load: an endpoint that fails a tenth of its requests has a tenth of this on top. 100
-    /// when absent, 0 for not at all.
+    /// How much errors add to an endpoint's load: the error rate is multiplied by this percentage, so failing a tenth
+    /// of the requests adds a tenth of it. 100 when absent; 0 ignores errors.
     pub error_utilization_penalty_percent: Option<u32>,
-    /// Reported metrics that tell the load, such as `named_metrics.queue`. The highest one counts. When absent, the
-    /// application's own value counts, or else the CPU's.
+    /// Reported metrics to use as the load, such as `named_metrics.queue`. The highest value is used. When absent, the
+    /// application utilization is used, or else the CPU utilization.
     pub metric_names_for_computing_utilization: Vec<String>,
-    /// Leaves the reports in responses to clients, in the header `endpoint-load-metrics`. When absent or false, they
-    /// are removed.
+    /// Keeps the load reports, in the header `endpoint-load-metrics`, in responses to clients. When absent or false,
+    /// they are removed.
     #[schemars(extend("default" = false))]
     pub keep_response_headers: Option<bool>,
-    /// Asks endpoints for reports instead of reading them from responses. They have to serve
+    /// Requests load reports from endpoints separately, instead of reading them from responses. Endpoints must serve
     /// `xds.service.orca.v3.OpenRcaService`.
     pub out_of_band: Option<OutOfBandReporting>,
 }
 
-/// A load balancer of a dynamic module.
+/// A load balancer implemented by a dynamic module.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct DynamicModuleLbPolicy {
@@ -162,29 +163,29 @@ pub struct DynamicModuleLbPolicy {
     /// Name of the load balancer within the module.
     #[schemars(with = "ObjectName")]
     pub lb_policy_name: String,
-    /// Configuration that the module gets.
+    /// Configuration passed to the module.
     pub config: Option<Value>,
 }
 
-/// Lets requests name their endpoint.
+/// Lets a request select its endpoint.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct EndpointOverride {
-    /// Places where the endpoint is looked for, in this order.
+    /// Where to read the endpoint from, tried in order.
     #[schemars(length(min = 1, max = 10), !default, !skip_serializing_if)]
     pub extract_from: Vec<EndpointOverrideExtractFrom>,
 }
 
-/// A place where the endpoint of a request is looked for.
+/// A place in the request to read the endpoint from.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct EndpointOverrideExtractFrom {
-    /// Name of a header with an address and port, such as `10.0.0.5:8080` or `[2001:db8::5]:8080`. After a comma there
-    /// can be more, for retries.
+    /// Name of a header that holds an address and port, such as `10.0.0.5:8080` or `[2001:db8::5]:8080`. Further
+    /// comma-separated addresses are used for retries.
     pub header: Option<String>,
 }
 
-/// Gives new endpoints fewer requests at first.
+/// Ramps up traffic to new endpoints gradually.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct SlowStart {
@@ -193,14 +194,14 @@ pub struct SlowStart {
     pub window: Option<Duration>,
 }
 
-/// Which zones get how many requests.
+/// How requests are distributed across zones.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ZoneAware {
     /// Prefers endpoints in the proxy's own zone, as long as that doesn't overload them. Not with `ConsistentHash` and
     /// `BackendUtilization`.
     pub prefer_local: Option<PreferLocalZone>,
-    /// Shares requests out among zones by weight.
+    /// Distributes requests across zones by weight.
     #[schemars(extend("x-kubernetes-list-map-keys" = ["zone"], "x-kubernetes-list-type" = "map"))]
     pub weighted_zones: Vec<WeightedZoneConfig>,
 }
@@ -211,8 +212,8 @@ pub struct ZoneAware {
 pub struct WeightedZoneConfig {
     /// Name of the zone, as in the label `topology.kubernetes.io/zone` of its nodes.
     pub zone: String,
-    /// Share of the requests, in proportion to the weights of other zones. A zone of weight 0 gets none; those that aren't
-    /// listed have 1.
+    /// Share of the requests, in proportion to the weights of other zones. A zone with weight 0 gets none; unlisted
+    /// zones have weight 1.
     #[schemars(extend("minimum" = null))]
     pub weight: u32,
 }
@@ -223,26 +224,26 @@ pub struct WeightedZoneConfig {
 pub struct Cookie {
     /// Name of the cookie.
     pub name: String,
-    /// How long the cookie lasts that the proxy gives to clients without one. `0s`: until the browser is closed. When
-    /// absent, it gives none, and clients without the cookie get any endpoint.
+    /// Lifetime of the cookie that the proxy sets for clients that don't have it. `0s` lasts until the browser is
+    /// closed. When absent, no cookie is set, and requests without it go to any endpoint.
     pub ttl: Option<Duration>,
-    /// Further attributes of the cookie that the proxy gives, such as `SameSite: Strict`.
+    /// Additional attributes of the cookie that the proxy sets, such as `SameSite: Strict`.
     pub attributes: BTreeMap<String, String>,
 }
 
-/// How endpoints are asked for reports of their load.
+/// How load reports are requested from endpoints.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct OutOfBandReporting {
-    /// How often endpoints are to report. 10s when absent.
+    /// How often endpoints should report. 10s when absent.
     #[schemars(extend("x-kubernetes-validations" = [
         rule("duration(self) > duration('0s')", "reportingPeriod must be above 0s"),
     ]))]
     pub reporting_period: Option<Duration>,
-    /// Port that is asked. When absent, the one that gets requests.
+    /// Port to request reports from. When absent, the port that serves traffic.
     #[schemars(range(min = 1, max = 65535))]
     pub port: Option<i32>,
-    /// Host that is asked for. When absent, the hostname of the endpoint, or else its address.
+    /// `:authority` of the report request. When absent, the endpoint's hostname, or else its address.
     #[schemars(length(min = 1, max = 259), regex(pattern = r"^[^\x00\n\r]*$"))]
     pub authority: Option<String>,
 }
@@ -251,13 +252,13 @@ pub struct OutOfBandReporting {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct PreferLocalZone {
-    /// Keeps all requests in the zone, even if its endpoints get more than their share. When absent, some leave it
-    /// where it has too few endpoints.
+    /// Keeps all requests in the local zone, even if its endpoints then get more than their share. When absent, some
+    /// requests go to other zones if the local one has too few endpoints.
     pub force: Option<ForceLocalZone>,
-    /// Needs at least this many endpoints in all zones together, or else zones don't matter. 6 when absent.
+    /// Minimum number of endpoints across all zones. With fewer, zones are ignored. 6 when absent.
     #[schemars(extend("minimum" = null))]
     pub min_endpoints_threshold: Option<u64>,
-    /// Percentage of requests for which zones matter. 100 when absent.
+    /// Percentage of requests that are routed by zone. 100 when absent.
     #[schemars(range(max = 100))]
     pub percentage_enabled: Option<u32>,
 }
@@ -266,7 +267,7 @@ pub struct PreferLocalZone {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ForceLocalZone {
-    /// Needs at least this many endpoints in the zone. 1 when absent.
+    /// Minimum number of endpoints in the local zone for this to apply. 1 when absent.
     #[schemars(extend("minimum" = null))]
     pub min_endpoints_in_zone_threshold: Option<u32>,
 }

@@ -1,4 +1,4 @@
-//! The Backend kind: endpoints that are no Service, by address, name or socket.
+//! The Backend kind: endpoints outside a Service, given by address, hostname or socket.
 
 pub mod circuit_breaker;
 pub mod cluster_settings;
@@ -24,8 +24,8 @@ use serde::Deserialize;
 use serde::Serialize;
 use tls::BackendTlsSettings;
 
-/// A backend that is no Service: addresses, hostnames, Unix sockets, or the host that each request asks for. Needs
-/// `extensionApis.enableBackend` in the configuration of the controller.
+/// A backend other than a Service: IP addresses, hostnames, Unix sockets, or the host named in each request. Needs
+/// `extensionApis.enableBackend` in the controller's configuration.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct Backend {
@@ -33,7 +33,7 @@ pub struct Backend {
     #[serde(default)]
     #[schemars(!default)]
     pub metadata: ObjectMeta,
-    /// Where the endpoints are and how they are spoken to.
+    /// The endpoints and how to connect to them.
     #[serde(default)]
     #[schemars(!default)]
     pub spec: BackendSpec,
@@ -41,7 +41,7 @@ pub struct Backend {
     pub status: Option<BackendStatus>,
 }
 
-/// Where the endpoints of a Backend are and how they are spoken to.
+/// The endpoints of a Backend and how to connect to them.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -61,11 +61,11 @@ pub struct Backend {
     ),
 ]))]
 pub struct BackendSpec {
-    /// `Endpoints` (the default): requests go to `endpoints`. `DynamicResolver`: they go to the host they ask for,
-    /// found by DNS. Clients can reach whatever the proxy reaches then, unless the hostnames of the route forbid it.
+    /// `Endpoints` (the default): requests go to `endpoints`. `DynamicResolver`: each request goes to the host it
+    /// names, resolved by DNS. Clients can then reach anything the proxy can, unless the route's hostnames restrict it.
     #[schemars(extend("default" = "Endpoints"))]
     pub r#type: Option<BackendType>,
-    /// Endpoints that share the requests. Those with `fqdn` can't be mixed with others.
+    /// Endpoints to balance requests across. `fqdn` endpoints can't be mixed with other types.
     #[schemars(length(min = 1, max = 256), extend("x-kubernetes-validations" = [
         rule(
             "self.all(f, has(f.fqdn)) || !self.exists(f, has(f.fqdn))",
@@ -73,14 +73,14 @@ pub struct BackendSpec {
         ),
     ]))]
     pub endpoints: Vec<BackendEndpoint>,
-    /// What the endpoints speak: `gateway.envoyproxy.io/h2c` for HTTP/2 without TLS, `gateway.envoyproxy.io/ws` or
-    /// `gateway.envoyproxy.io/wss` for WebSockets over HTTP/1.1. When absent, HTTP/1.1, or with TLS what both sides
-    /// prefer.
+    /// Protocols of the endpoints: `gateway.envoyproxy.io/h2c` for HTTP/2 without TLS, `gateway.envoyproxy.io/ws` or
+    /// `gateway.envoyproxy.io/wss` for WebSockets over HTTP/1.1. When absent, HTTP/1.1, or with TLS the negotiated
+    /// protocol.
     pub app_protocols: Vec<AppProtocolType>,
-    /// Gets requests only when less than about 72 % of the endpoints of the rule's other backends are healthy. Needs
-    /// health checks, see `healthCheck` of BackendTrafficPolicy.
+    /// Makes this a fallback, which gets requests only when less than about 72 % of the endpoints of the rule's other
+    /// backends are healthy. Needs health checks: see `healthCheck` of BackendTrafficPolicy.
     pub fallback: Option<bool>,
-    /// Speaks to the endpoints by TLS, and checks their certificates. When absent, nothing is encrypted.
+    /// Connects to the endpoints over TLS and verifies their certificates. When absent, traffic is not encrypted.
     pub tls: Option<BackendTlsSettings>,
 }
 
@@ -96,10 +96,11 @@ pub struct BackendSpec {
     ),
 ]))]
 pub struct BackendEndpoint {
-    /// Hostname of the endpoint for health checks, server names of TLS and rewritten hosts. That of `fqdn` when absent.
+    /// Hostname of the endpoint, used for health checks, TLS server names (SNI) and host rewrites. When absent, the
+    /// hostname in `fqdn`.
     #[schemars(with = "DnsName")]
     pub hostname: Option<String>,
-    /// A hostname that is looked up by DNS, and a port.
+    /// A hostname, resolved by DNS, and a port.
     pub fqdn: Option<FqdnEndpoint>,
     /// An IP address and a port.
     pub ip: Option<IpEndpoint>,
@@ -135,7 +136,7 @@ string_enum! {
     }
 }
 
-/// A name and a port.
+/// A hostname and a port.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FqdnEndpoint {
@@ -152,7 +153,7 @@ pub struct FqdnEndpoint {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct IpEndpoint {
-    /// An IPv4 or IPv6 address. Loopback addresses are refused, since they lead to the proxy itself.
+    /// An IPv4 or IPv6 address. Loopback addresses are rejected, because they point at the proxy itself.
     #[schemars(with = "IpAddress")]
     pub address: String,
     /// The port the endpoint listens on.

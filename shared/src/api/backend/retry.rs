@@ -5,31 +5,32 @@ use crate::api::schema::constraints::HttpStatus;
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
 
-/// When and how often requests are sent again that failed.
+/// When and how often failed requests are retried.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct Retry {
-    /// How often a request is sent again at most. 2 when absent.
+    /// Maximum number of retries for a request. 2 when absent.
     #[schemars(range(min = 0), extend("default" = 2))]
     pub num_retries: Option<i32>,
-    /// After this many attempts, fallback backends get their turn. When absent, they do only when others are unhealthy.
+    /// Switches to fallback backends after this many attempts. When absent, they are used only when the other backends
+    /// are unhealthy.
     pub num_attempts_per_priority: Option<i32>,
-    /// Failures after which a request is sent again. When absent: it never reached the backend, or the answer was 503
-    /// or the gRPC status `unavailable` or `cancelled`.
+    /// Failures that trigger a retry. When absent: the request never reached the backend, or the response was 503 or
+    /// had the gRPC status `unavailable` or `cancelled`.
     pub retry_on: Option<RetryOn>,
-    /// How long an attempt may take, and the pauses between them.
+    /// The timeout of each attempt, and the backoff between attempts.
     pub per_retry: Option<PerRetryPolicy>,
 }
 
-/// Failures after which a request is sent again.
+/// Failures that trigger a retry.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct RetryOn {
-    /// Sorts of failures, such as `connect-failure`, `reset`, `5xx`, `gateway-error` (502, 503 and 504) or
-    /// `retriable-status-codes` (see `httpStatusCodes`). With most of them a request can take effect twice, such as an
-    /// order.
+    /// Types of failure, such as `connect-failure`, `reset`, `5xx`, `gateway-error` (502, 503 and 504) or
+    /// `retriable-status-codes` (see `httpStatusCodes`). With most of them, the backend may process a request twice,
+    /// for example place an order twice.
     pub triggers: Vec<TriggerEnum>,
-    /// Statuses after which a request is sent again. If `triggers` is set, it has to contain `retriable-status-codes`.
+    /// Status codes that trigger a retry. If `triggers` is set, it must include `retriable-status-codes`.
     #[schemars(with = "Vec<HttpStatus>")]
     pub http_status_codes: Vec<i64>,
 }
@@ -53,22 +54,22 @@ string_enum! {
     }
 }
 
-/// How long an attempt may take, and the pauses between them.
+/// The timeout of each attempt, and the backoff between attempts.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct PerRetryPolicy {
-    /// Gives an attempt up after this long. When absent, only the time-out of the whole request counts.
+    /// Timeout of a single attempt. When absent, only the overall request timeout applies.
     pub timeout: Option<Duration>,
-    /// Pauses between attempts. They are random, and get longer each time.
+    /// Backoff between attempts. The delays are random and grow with each attempt.
     pub back_off: Option<BackOffPolicy>,
 }
 
-/// Pauses between attempts. They are random, and get longer each time.
+/// Backoff between attempts. The delays are random and grow with each attempt.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct BackOffPolicy {
-    /// Longest first pause. The longest next ones are 2, 4, 8 times as long. 25ms when absent.
+    /// Upper bound of the first delay. The following bounds are 2, 4, 8 times as long. 25ms when absent.
     pub base_interval: Option<Duration>,
-    /// No pause is longer than this. When absent, 10 times `baseInterval`, without which it can't be set.
+    /// Upper bound of every delay. Needs `baseInterval`. When absent, 10 times `baseInterval`.
     pub max_interval: Option<Duration>,
 }

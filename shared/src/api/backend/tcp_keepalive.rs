@@ -3,14 +3,14 @@
 use crate::api::duration::Duration;
 use schemars::JsonSchema;
 
-/// TCP keep-alive probes on silent connections. Times are whole seconds.
+/// TCP keep-alive probes on idle connections. Times are whole seconds.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct TcpKeepalive {
-    /// Closes the connection after this many probes without an answer. 9 when absent.
+    /// Closes the connection after this many unanswered probes. 9 when absent.
     #[schemars(extend("minimum" = null))]
     pub probes: Option<u32>,
-    /// How long a connection is silent before the first probe, in whole seconds. 2h when absent.
+    /// How long a connection must be idle before the first probe, in whole seconds. 2h when absent.
     pub idle_time: Option<Duration>,
     /// Time between two probes, in whole seconds. 75s when absent.
     pub interval: Option<Duration>,

@@ -1,40 +1,41 @@
-//! Time-outs towards backends.
+//! Timeouts towards backends.
 
 use crate::api::duration::Duration;
 use schemars::JsonSchema;
 
-/// How long connections and requests to backends may take, and how long they may be silent.
+/// Timeouts for connections and requests to backends, including idle timeouts.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct Timeout {
-    /// Time-outs of connections, whatever they carry.
+    /// Connection timeouts, for any protocol.
     pub tcp: Option<TcpTimeout>,
-    /// Time-outs of HTTP connections and requests.
+    /// Timeouts for HTTP connections and requests.
     pub http: Option<HttpTimeout>,
 }
 
-/// Time-outs of connections to backends.
+/// Timeouts for connections to backends.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct TcpTimeout {
-    /// How long it may take to connect to an endpoint, with TLS. 10s when absent.
+    /// Timeout for connecting to an endpoint, including the TLS handshake. 10s when absent.
     pub connect_timeout: Option<Duration>,
 }
 
-/// Time-outs of HTTP connections and requests to backends.
+/// Timeouts for HTTP connections and requests to backends.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct HttpTimeout {
-    /// Closes a connection without requests for this long. 1h when absent, `0s` for never.
+    /// Closes a connection that has had no requests for this long. 1h when absent, `0s` for never.
     pub connection_idle_timeout: Option<Duration>,
-    /// Closes a connection this long after it was opened, as soon as it carries no request. No limit when absent.
+    /// Closes a connection this long after it was opened, once it has no active request. No limit when absent.
     pub max_connection_duration: Option<Duration>,
-    /// How long a backend may take to answer a request completely, retries included, before the client gets 504. 15s
-    /// when absent, `0s` for no limit. `timeouts` of the route's rule count instead.
+    /// How long a backend may take to send its complete response, retries included, before the client gets 504. 15s
+    /// when absent, `0s` for no limit. `timeouts` on the route's rule takes precedence.
     pub request_timeout: Option<Duration>,
-    /// Breaks a request off after this long, even while data flows: downloads and WebSockets too. No limit when absent.
+    /// Aborts a request after this long, even while data is flowing, so it also ends downloads and WebSockets. No limit
+    /// when absent.
     pub max_stream_duration: Option<Duration>,
-    /// Ends a request when neither client nor backend sends anything for this long. When absent, what the
-    /// ClientTrafficPolicy of the listener says.
+    /// Ends a request when neither client nor backend sends anything for this long. When absent, the setting in the
+    /// listener's ClientTrafficPolicy applies.
     pub stream_idle_timeout: Option<Duration>,
 }

@@ -9,7 +9,7 @@ use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
 
-/// TLS towards the endpoints of a Backend, and how their certificates are checked.
+/// TLS to the endpoints of a Backend, and how their certificates are verified.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -32,12 +32,12 @@ use schemars::JsonSchema;
     TLS_VERSIONS_IN_ORDER,
 ]))]
 pub struct BackendTlsSettings {
-    /// ConfigMaps or Secrets in the Backend's namespace with certificates of the authorities to trust, under `ca.crt`
-    /// in PEM form. Excludes `wellKnownCACertificates`.
+    /// ConfigMaps or Secrets in the Backend's namespace with the CA certificates to trust, in PEM format under
+    /// `ca.crt`. Can't be combined with `wellKnownCACertificates`.
     #[schemars(length(max = 8))]
     pub ca_certificate_refs: Vec<LocalObjectReference>,
-    /// `System` trusts the authorities that browsers trust, for hosts on the internet. Excludes `caCertificateRefs`;
-    /// one of the two is needed.
+    /// `System` trusts the public CAs that browsers trust, for hosts on the internet. Set either this or
+    /// `caCertificateRefs`, not both.
     #[schemars(with = "String")]
     #[schemars(length(min = 1, max = 253))]
     #[schemars(regex(
@@ -45,38 +45,37 @@ pub struct BackendTlsSettings {
     ))]
     #[serde(rename = "wellKnownCACertificates")]
     pub well_known_ca_certificates: Option<WellKnownCaCertificatesType>,
-    /// Trusts any certificate, so that anybody on the way can read and change what is sent. Off when absent. Excludes
-    /// `caCertificateRefs` and `wellKnownCACertificates`.
+    /// Accepts any certificate, so an attacker on the network path can read and modify the traffic. Off when absent.
+    /// Can't be combined with `caCertificateRefs` or `wellKnownCACertificates`.
     #[schemars(extend("default" = false))]
     pub insecure_skip_verify: Option<bool>,
-    /// Server name that endpoints are asked for, and their certificates must have. When absent, the host of the
-    /// request.
+    /// Server name (SNI) sent to the endpoints. Their certificates must match it. When absent, the host of the request.
     #[schemars(with = "DnsName")]
     pub sni: Option<String>,
-    /// Uses the hostname of each endpoint as server name. Off when absent. Excludes `sni`.
+    /// Uses each endpoint's hostname as the server name (SNI). Off when absent. Can't be combined with `sni`.
     #[serde(rename = "autoSNIFromEndpointHostname")]
     pub auto_sni_from_endpoint_hostname: Option<bool>,
-    /// Secret in the Backend's namespace with the certificate that the proxy shows, as `tls.crt` and `tls.key`. When
-    /// absent, that of the Gateway or its EnvoyProxy, if there is one.
+    /// Secret in the Backend's namespace with the client certificate that the proxy presents, in `tls.crt` and
+    /// `tls.key`. When absent, the client certificate of the Gateway or its EnvoyProxy, if any.
     pub client_certificate_ref: Option<SecretObjectReference>,
     /// Oldest TLS version that is accepted. When absent, that of the EnvoyProxy's `backendTLS`, or else 1.2.
     pub min_version: Option<TlsVersion>,
     /// Newest TLS version that is accepted. When absent, that of the EnvoyProxy's `backendTLS`, or else 1.3.
     pub max_version: Option<TlsVersion>,
     /// Ciphers for TLS 1.2 and older, such as `ECDHE-RSA-AES128-GCM-SHA256`. When absent, those of the EnvoyProxy's
-    /// `backendTLS`, or else a choice of safe ones.
+    /// `backendTLS`, or else a secure default set.
     pub ciphers: Vec<String>,
     /// Curves for the key exchange, the preferred one first. When absent, those of the EnvoyProxy's `backendTLS`, or
     /// else `X25519` and `P-256`.
     pub ecdh_curves: Vec<String>,
-    /// Signature algorithms that are accepted, the preferred one first. When absent, those of the EnvoyProxy's
-    /// `backendTLS`, or else all that are safe.
+    /// Accepted signature algorithms, in order of preference. When absent, those of the EnvoyProxy's `backendTLS`, or
+    /// else all secure ones.
     pub signature_algorithms: Vec<String>,
-    /// Protocols that are offered, such as `h2` and `http/1.1`, the preferred one first. When absent, those of the
-    /// EnvoyProxy's `backendTLS`. When absent there or empty, those the proxy can speak to the backend.
+    /// Protocols to offer with ALPN, such as `h2` and `http/1.1`, in order of preference. When absent, those of the
+    /// EnvoyProxy's `backendTLS`. If absent there too, or empty, the protocols that the proxy can use with the backend.
     #[schemars(with = "Vec<String>")]
     pub alpn_protocols: Option<Vec<AlpnProtocol>>,
-    /// Has no effect: fingerprints are taken of clients alone.
+    /// Has no effect: only clients are fingerprinted.
     pub fingerprints: Vec<TlsFingerprintType>,
 }
 
@@ -97,7 +96,7 @@ string_enum! {
     }
 }
 
-/// TLS towards all backends that are spoken to by it, and the certificate they are shown.
+/// TLS settings for all backends that use TLS, and the client certificate presented to them.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -105,31 +104,31 @@ string_enum! {
     TLS_VERSIONS_IN_ORDER,
 ]))]
 pub struct BackendTlsConfig {
-    /// Secret in the EnvoyProxy's namespace with the certificate that proxies show to backends, as `tls.crt` and
-    /// `tls.key`. That of a Backend or Gateway counts instead. None when absent.
+    /// Secret in the EnvoyProxy's namespace with the client certificate that proxies present to backends, in `tls.crt`
+    /// and `tls.key`. A certificate set on a Backend or Gateway takes precedence. None when absent.
     pub client_certificate_ref: Option<SecretObjectReference>,
     /// Oldest TLS version that is accepted. 1.2 when absent.
     pub min_version: Option<TlsVersion>,
     /// Newest TLS version that is accepted. 1.3 when absent.
     pub max_version: Option<TlsVersion>,
-    /// Ciphers for TLS 1.2 and older, such as `ECDHE-RSA-AES128-GCM-SHA256`. When absent, a choice of safe ones. TLS
-    /// 1.3 has its own, which can't be chosen.
+    /// Ciphers for TLS 1.2 and older, such as `ECDHE-RSA-AES128-GCM-SHA256`. When absent, a secure default set. TLS 1.3
+    /// ciphers aren't configurable.
     pub ciphers: Vec<String>,
     /// Curves for the key exchange, the preferred one first. `X25519` and `P-256` when absent.
     pub ecdh_curves: Vec<String>,
-    /// Signature algorithms that are accepted, such as `ecdsa_secp256r1_sha256`, the preferred one first. When absent,
-    /// all that are safe.
+    /// Accepted signature algorithms, such as `ecdsa_secp256r1_sha256`, in order of preference. When absent, all secure
+    /// ones.
     pub signature_algorithms: Vec<String>,
-    /// Protocols that are offered, such as `h2` and `http/1.1`, the preferred one first. When absent or empty, those
-    /// the proxy can speak to the backend.
+    /// Protocols to offer with ALPN, such as `h2` and `http/1.1`, in order of preference. When absent or empty, the
+    /// protocols that the proxy can use with the backend.
     #[schemars(with = "Vec<String>")]
     pub alpn_protocols: Option<Vec<AlpnProtocol>>,
-    /// Has no effect: fingerprints are taken of clients alone.
+    /// Has no effect: only clients are fingerprinted.
     pub fingerprints: Vec<TlsFingerprintType>,
 }
 
 string_enum! {
-    /// A set of authorities that needs no certificates of yours.
+    /// A predefined set of CAs, whose certificates you don't have to supply.
     pub open enum WellKnownCaCertificatesType {
         System = "System",
     }

@@ -1,4 +1,4 @@
-//! Refusal of requests while too many fail, in BackendTrafficPolicy.
+//! Admission control in BackendTrafficPolicy: rejects requests while too many fail.
 
 use crate::api::duration::Duration;
 use crate::api::schema::constraints::HttpStatus;
@@ -6,7 +6,7 @@ use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
 
-/// Refuses a part of the requests while too many of them fail. Each proxy decides for itself.
+/// Rejects a share of the requests while too many are failing. Each proxy decides independently.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -24,20 +24,21 @@ use schemars::JsonSchema;
     ),
 ]))]
 pub struct AdmissionControl {
-    /// Looks at the requests of this span of time, in whole seconds. 30s when absent.
+    /// Time window over which the success rate is measured, in whole seconds. 30s when absent.
     pub sampling_window: Option<Duration>,
-    /// Refuses requests when less than this percentage of them succeeds, from 1 to 100. 95 when absent.
+    /// Starts rejecting requests when the success rate falls below this percentage, from 1 to 100. 95 when absent.
     #[schemars(range(min = 1, max = 100))]
     pub min_success_rate: Option<u32>,
-    /// How fast the refused part grows as more requests fail. 1 when absent: in proportion. More is steeper.
+    /// How quickly the rejected share grows as more requests fail. 1 when absent, which is linear. Higher values are
+    /// steeper.
     #[schemars(range(min = 1))]
     pub rejection_aggression: Option<u32>,
-    /// Refuses nothing as long as there are fewer requests a second. 0 when absent.
+    /// Rejects nothing while there are fewer requests per second than this. 0 when absent.
     pub min_request_rate: Option<u32>,
-    /// Refuses no more than this percentage of requests. 80 when absent.
+    /// Maximum percentage of requests to reject. 80 when absent.
     #[schemars(range(max = 100))]
     pub max_rejection_percent: Option<u32>,
-    /// Which responses are successes. When absent, those that fewer requests wouldn't change, even if they are errors
+    /// Which responses count as successes. When absent, all that reducing the load wouldn't change, including errors
     /// such as 404.
     pub success_criteria: Option<AdmissionControlSuccessCriteria>,
 }
@@ -56,7 +57,8 @@ pub struct AdmissionControlSuccessCriteria {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct HttpSuccessCriteria {
-    /// Statuses of successes, such as 200. All others are failures then. When absent, all below 500 are successes.
+    /// Status codes that count as successes, such as 200. All others are failures. When absent, all codes below 500 are
+    /// successes.
     #[schemars(with = "Vec<HttpStatus>")]
     pub status_codes: Vec<i64>,
 }
@@ -65,8 +67,8 @@ pub struct HttpSuccessCriteria {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct GrpcSuccessCriteria {
-    /// Statuses of successes. All others are failures then. When absent, `DeadlineExceeded`, `ResourceExhausted`,
-    /// `Aborted`, `Internal`, `Unavailable` and `DataLoss` are failures.
+    /// gRPC statuses that count as successes. All others are failures. When absent, the failures are
+    /// `DeadlineExceeded`, `ResourceExhausted`, `Aborted`, `Internal`, `Unavailable` and `DataLoss`.
     pub status_codes: Vec<GrpcSuccessCode>,
 }
 

@@ -1,4 +1,4 @@
-//! Limits of bandwidth in BackendTrafficPolicy.
+//! Bandwidth limits in BackendTrafficPolicy.
 
 use crate::api::kubernetes::quantity::Quantity;
 use crate::api::schema::constraints::Bytes;
@@ -8,64 +8,62 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::Serialize;
 
-/// How much data requests and responses carry in a span of time. Each proxy counts for itself, and for every entry in
-/// `matches` of a route.
+/// Bandwidth limits for requests and responses. They apply separately to each proxy, and to each entry in a route's
+/// `matches`.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("has(self.request) || has(self.response)", "set request, response or both"),
 ]))]
 pub struct BandwidthLimitSpec {
-    /// Limits what is sent to backends.
+    /// Limits the data sent to backends.
     pub request: Option<BandwidthLimitRequestConfig>,
-    /// Limits what is sent to clients.
+    /// Limits the data sent to clients.
     pub response: Option<BandwidthLimitResponseConfig>,
 }
 
-/// On the way to the backend.
+/// The bandwidth limit for requests.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BandwidthLimitRequestConfig {
-    /// How much data all requests carry together. Each proxy counts for itself, and for every entry in `matches` of a
-    /// route.
+    /// Bandwidth shared by all requests. Applies separately to each proxy, and to each entry in a route's `matches`.
     pub limit: BandwidthLimitValue,
 }
 
-/// On the way back.
+/// The bandwidth limit for responses.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 pub struct BandwidthLimitResponseConfig {
-    /// How much data all responses carry together. Each proxy counts for itself, and for every entry in `matches` of a
-    /// route.
+    /// Bandwidth shared by all responses. Applies separately to each proxy, and to each entry in a route's `matches`.
     pub limit: BandwidthLimitValue,
-    /// Tells clients in trailers how long data had to wait. `{}` is enough. Off when absent.
+    /// Adds response trailers that report how long data was delayed. `{}` is enough. Off when absent.
     pub response_trailers: Option<BandwidthLimitResponseTrailers>,
 }
 
-/// Trailers that tell how long data had to wait.
+/// Trailers that report how long data was delayed.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct BandwidthLimitResponseTrailers {
-    /// Begins the names of the trailers: with `x-shop`, one is `x-shop-bandwidth-response-delay-ms`. Nothing when
+    /// Prefix for the trailer names: `x-shop` gives, for example, `x-shop-bandwidth-response-delay-ms`. No prefix when
     /// absent.
     #[schemars(regex(pattern = r"^[^\r\n\x00]*$"))]
     pub prefix: Option<String>,
 }
 
-/// An amount of data in a span of time.
+/// An amount of data per unit of time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BandwidthLimitValue {
-    /// Amount of data, such as `10Mi`. It has to come to 1Ki a second or more.
+    /// Amount of data per `unit`, such as `10Mi`. The rate must be at least 1Ki per second.
     #[schemars(with = "Bytes")]
     pub value: Quantity,
-    /// Span of time: `Second`, `Minute` or `Hour`. The amount is spread evenly over it: `60Mi` a minute is the same as
-    /// `1Mi` a second.
+    /// Unit of time: `Second`, `Minute` or `Hour`. The amount is spread evenly over it: `60Mi` per minute is the same
+    /// as `1Mi` per second.
     pub unit: BandwidthLimitUnit,
 }
 
 string_enum! {
-    /// The span of time that an amount of data is for.
+    /// The unit of time of a bandwidth limit.
     pub closed enum BandwidthLimitUnit {
         Second = "Second",
         Minute = "Minute",

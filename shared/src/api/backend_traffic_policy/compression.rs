@@ -7,25 +7,25 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::Serialize;
 
-/// An algorithm that responses are compressed by, and which responses.
+/// A compression algorithm, and which responses it applies to.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 pub struct Compression {
-    /// Algorithm: `Gzip`, `Brotli` or `Zstd`. In `compressor` the field of that name has to be set, too.
+    /// Algorithm: `Gzip`, `Brotli` or `Zstd`. In `compressor`, the field of the same name must also be set.
     pub r#type: CompressorType,
-    /// Needed in `compressor` for `type: Brotli`. Write `{}`.
+    /// Required in `compressor` for `type: Brotli`. Set it to `{}`.
     pub brotli: Option<BrotliCompressor>,
-    /// Needed in `compressor` for `type: Gzip`. Write `{}`.
+    /// Required in `compressor` for `type: Gzip`. Set it to `{}`.
     pub gzip: Option<GzipCompressor>,
-    /// Needed in `compressor` for `type: Zstd`. Write `{}`.
+    /// Required in `compressor` for `type: Zstd`. Set it to `{}`.
     pub zstd: Option<ZstdCompressor>,
-    /// Leaves smaller responses as they are. 30 bytes when absent.
+    /// Responses smaller than this aren't compressed. 30 bytes when absent.
     #[schemars(with = "Bytes")]
     pub min_content_length: Option<Quantity>,
 }
 
 string_enum! {
-    /// An algorithm that responses are compressed by.
+    /// A compression algorithm for responses.
     pub closed enum CompressorType {
         Gzip = "Gzip",
         Brotli = "Brotli",

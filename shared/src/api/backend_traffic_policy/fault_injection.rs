@@ -1,30 +1,30 @@
-//! Faults made on purpose by BackendTrafficPolicy.
+//! Fault injection in BackendTrafficPolicy.
 
 use crate::api::duration::Duration;
 use crate::api::schema::rules::rule;
 use schemars::JsonSchema;
 
-/// Delays and errors made on purpose.
+/// Deliberately injected delays and errors.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("has(self.delay) || has(self.abort)", "set delay, abort or both"),
 ]))]
 pub struct FaultInjection {
-    /// Makes requests wait.
+    /// Delays requests.
     pub delay: Option<FaultInjectionDelay>,
-    /// Answers requests with an error, without a backend.
+    /// Answers requests with an error instead of forwarding them to a backend.
     pub abort: Option<FaultInjectionAbort>,
 }
 
-/// Requests that have to wait.
+/// A delay injected into requests.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct FaultInjectionDelay {
-    /// How long requests wait.
+    /// How long requests are delayed.
     #[schemars(!default, !skip_serializing_if)]
     pub fixed_delay: Option<Duration>,
-    /// Percentage of requests that wait. 100 when absent.
+    /// Percentage of requests to delay. 100 when absent.
     #[schemars(extend("default" = 100))]
     pub percentage: Option<f32>,
 }
@@ -37,10 +37,10 @@ pub struct FaultInjectionDelay {
     rule("has(self.httpStatus) || has(self.grpcStatus)", "set httpStatus or grpcStatus"),
 ]))]
 pub struct FaultInjectionAbort {
-    /// Status of the answer, from 200 to 599. Excludes `grpcStatus`.
+    /// HTTP status of the response, from 200 to 599. Can't be combined with `grpcStatus`.
     #[schemars(range(min = 200, max = 600))]
     pub http_status: Option<i32>,
-    /// Number of the gRPC status of the answer, such as 14 for `Unavailable`. Excludes `httpStatus`.
+    /// Numeric gRPC status of the response, such as 14 for `Unavailable`. Can't be combined with `httpStatus`.
     #[schemars(range(min = 0, max = 16))]
     pub grpc_status: Option<i32>,
     /// Percentage of requests that get the error. 100 when absent.

@@ -1,4 +1,4 @@
-//! The BackendTrafficPolicy kind: how backends are spoken to, and limits of requests on their way.
+//! The BackendTrafficPolicy kind: settings and limits for traffic to backends.
 
 pub mod admission_control;
 pub mod bandwidth_limit;
@@ -39,7 +39,7 @@ use rate_limit::RateLimitSpec;
 use response_override::ResponseOverride;
 use schemars::JsonSchema;
 
-/// Decides how requests of routes get to their backends: load balancing, retries, time-outs, health checks and limits.
+/// Configures how routes send requests to their backends: load balancing, retries, timeouts, health checks and limits.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct BackendTrafficPolicy {
@@ -49,11 +49,11 @@ pub struct BackendTrafficPolicy {
     pub metadata: ObjectMeta,
     /// What the policy is attached to and what it sets.
     pub spec: BackendTrafficPolicySpec,
-    /// What became of the policy, for each Gateway it concerns.
+    /// Status of the policy for each Gateway it affects.
     pub status: Option<PolicyStatus>,
 }
 
-/// What a BackendTrafficPolicy is attached to and what it sets. Settings of clusters are fields of its own.
+/// The targets and settings of a BackendTrafficPolicy. The cluster settings are inlined as its own fields.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = target_rules(
@@ -78,76 +78,75 @@ pub struct BackendTrafficPolicy {
 pub struct BackendTrafficPolicySpec {
     /// The object the policy is attached to. Deprecated: use `targetRefs`.
     pub target_ref: Option<LocalPolicyTargetReferenceWithSectionName>,
-    /// Objects in the policy's namespace that it is attached to: Gateways, ListenerSets or routes. The policy closest
-    /// to a request counts: one on a rule before one on its route, that before one on a listener or Gateway.
+    /// Gateways, ListenerSets or routes in the policy's namespace that it is attached to. The most specific policy
+    /// wins: one on a rule overrides one on its route, which overrides one on a listener or Gateway.
     pub target_refs: Vec<LocalPolicyTargetReferenceWithSectionName>,
-    /// Attaches the policy to all objects of a kind that have certain labels.
+    /// Attaches the policy to all objects of a kind that match a label selector.
     pub target_selectors: Vec<TargetSelector>,
-    /// How an endpoint is chosen for each request. When absent, the less busy of two random ones.
+    /// How an endpoint is chosen for each request. When absent, `LeastRequest`: the less busy of two random endpoints.
     pub load_balancer: Option<LoadBalancer>,
-    /// Sends requests again that failed. Off when absent. `retry` of the route's rule counts instead.
+    /// Retries failed requests. Off when absent. `retry` on the route's rule takes precedence.
     pub retry: Option<Retry>,
-    /// Tells backends the client's address by the PROXY protocol, which they have to expect. Off when absent.
+    /// Sends the client's address to backends with the PROXY protocol. The backends must expect it. Off when absent.
     pub proxy_protocol: Option<ProxyProtocol>,
-    /// Sends TCP keep-alive probes on silent connections, to notice dead ones. Off when absent.
+    /// Sends TCP keep-alive probes on idle connections, to detect dead ones. Off when absent.
     pub tcp_keepalive: Option<TcpKeepalive>,
-    /// Keeps requests away from endpoints that don't work. Off when absent.
+    /// Health checks, which keep requests away from unhealthy endpoints. Off when absent.
     pub health_check: Option<HealthCheck>,
-    /// Limits how many connections, requests and retries there are at once. When absent, 1024 of each.
+    /// Limits concurrent connections, requests and retries. When absent, 1024 of each.
     pub circuit_breaker: Option<CircuitBreaker>,
-    /// How long connections and requests may take, and how long they may be silent.
+    /// Timeouts for connections and requests, including idle timeouts.
     pub timeout: Option<Timeout>,
-    /// Buffers of connections, and whether they are opened ahead of need.
+    /// Connection buffers and preconnecting.
     pub connection: Option<BackendConnection>,
-    /// How hostnames of backends are looked up.
+    /// How backend hostnames are resolved.
     pub dns: Option<Dns>,
-    /// Options of HTTP/2 with backends that speak it.
+    /// HTTP/2 options, for backends that use HTTP/2.
     pub http2: Option<Http2Settings>,
-    /// Merges this policy of a route with the closest one above it, on a listener or Gateway. When absent, the one
-    /// above doesn't count for the route. `JSONMerge` replaces lists as a whole; `StrategicMerge` joins those of
-    /// `compressor`, `httpUpgrade` and the rules of `rateLimit`.
+    /// For a policy on a route: merges it with the closest parent policy, on a listener or Gateway. When absent, the
+    /// parent policy doesn't apply to the route. `JSONMerge` replaces whole lists; `StrategicMerge` merges the lists
+    /// `compressor` and `httpUpgrade` and the rules of `rateLimit`.
     #[schemars(with = "String", extend("x-kubernetes-validations" = [MERGED_NOT_REPLACED]))]
     pub merge_type: Option<MergeType>,
-    /// Limits how many requests there are in a span of time. Further ones get 429.
+    /// Limits the request rate. Requests over the limit get 429.
     pub rate_limit: Option<RateLimitSpec>,
-    /// Limits how much data requests and responses carry in a span of time. What is above the limit has to wait.
+    /// Limits the bandwidth of requests and responses. Data over the limit is delayed.
     pub bandwidth_limit: Option<BandwidthLimitSpec>,
     /// Delays requests or answers them with errors on purpose, to test how clients cope.
     pub fault_injection: Option<FaultInjection>,
-    /// Refuses a part of the requests with 503 while too many of them fail, so that backends can recover. Not for TCP,
+    /// Rejects a share of the requests with 503 while too many are failing, so that backends can recover. Not for TCP,
     /// TLS and UDP.
     pub admission_control: Option<AdmissionControl>,
-    /// Speaks to backends in the HTTP version of the client. When absent or false, in the one the backend is known to
-    /// speak.
+    /// Uses the client's HTTP version for requests to backends. When absent or false, uses the version that the backend
+    /// is known to support.
     pub use_client_protocol: Option<bool>,
     /// Compresses responses. Deprecated: use `compressor`.
     pub compression: Vec<Compression>,
-    /// Compresses responses for clients that accept it. If a client has no preference, the first entry counts.
+    /// Compresses responses for clients that accept it. If a client has no preference, the first entry is used.
     pub compressor: Vec<Compression>,
-    /// Replaces responses, for example by pages that explain an error. The first entry that matches counts.
+    /// Replaces responses, for example with custom error pages. The first matching entry is used.
     pub response_override: Vec<ResponseOverride>,
-    /// Protocols that clients may switch to. When absent, `websocket`, or none with `requestBuffer`.
+    /// Protocols that clients may upgrade to. When absent, `websocket`, or none if `requestBuffer` is set.
     pub http_upgrade: Vec<ProtocolUpgradeConfig>,
-    /// Reads each request completely before the backend gets it, which protects backends from slow clients. gRPC
-    /// streams don't work then. Excludes `httpUpgrade`.
+    /// Buffers each request completely before forwarding it, which protects backends from slow clients. This breaks
+    /// gRPC streaming. Can't be combined with `httpUpgrade`.
     pub request_buffer: Option<RequestBuffer>,
-    /// Tracing and statistics of the routes, in place of what the EnvoyProxy says.
+    /// Tracing and statistics for the routes. Overrides the EnvoyProxy's settings.
     pub telemetry: Option<BackendTelemetry>,
-    /// `Endpoint` sends requests to the pods of a Service, `Service` to its cluster IP. Without it `routingType` of the
-    /// EnvoyProxy counts.
+    /// `Endpoint` sends requests to the pods of a Service, `Service` to its cluster IP. When absent, `routingType` of
+    /// the EnvoyProxy applies.
     #[schemars(with = "String")]
     pub routing_type: Option<RoutingType>,
 }
 
-/// A protocol that clients may switch to.
+/// A protocol that clients may upgrade to.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("!has(self.connect) || self.type == 'CONNECT'", "connect needs type CONNECT"),
 ]))]
 pub struct ProtocolUpgradeConfig {
-    /// Name of the protocol, as in the header `Upgrade`, such as `websocket`. `CONNECT` stands for the method of that
-    /// name.
+    /// Name of the protocol as in the `Upgrade` header, such as `websocket`. `CONNECT` means the HTTP method CONNECT.
     pub r#type: String,
     /// What happens to CONNECT requests. Only with `type: CONNECT`.
     pub connect: Option<ConnectConfig>,
@@ -157,17 +156,17 @@ pub struct ProtocolUpgradeConfig {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ConnectConfig {
-    /// Accepts the request itself, and sends the backend only what comes through the tunnel. When absent or false, the
-    /// backend gets the CONNECT request.
+    /// Terminates the CONNECT request at the proxy, and forwards only the tunneled data to the backend. When absent or
+    /// false, the CONNECT request itself is forwarded.
     pub terminate: Option<bool>,
 }
 
-/// How large requests may be that are read completely before the backend gets them.
+/// The size limit for buffered requests.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct RequestBuffer {
-    /// Largest size of a request, such as `1Mi`. Larger ones get 413. Needed. The proxy has to have that much memory
-    /// for every request at once.
+    /// Maximum size of a request, such as `1Mi`. Larger ones get 413. Required. The proxy needs this much memory for
+    /// each concurrent request.
     #[schemars(with = "Bytes")]
     pub limit: Option<Quantity>,
 }
@@ -176,7 +175,7 @@ pub struct RequestBuffer {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct BackendTelemetry {
-    /// Which requests are traced, and what is noted about them.
+    /// Which requests are traced, and what is recorded about them.
     pub tracing: Option<Tracing>,
     /// Statistics of the routes.
     pub metrics: Option<BackendMetrics>,
@@ -186,8 +185,8 @@ pub struct BackendTelemetry {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct BackendMetrics {
-    /// Gives routes statistics of their own, under this name. `%ROUTE_KIND%`, `%ROUTE_NAMESPACE%`, `%ROUTE_NAME%` and
-    /// `%ROUTE_RULE_NAME%` are filled in. Off when absent.
+    /// Enables per-route statistics under this name. The placeholders `%ROUTE_KIND%`, `%ROUTE_NAMESPACE%`,
+    /// `%ROUTE_NAME%` and `%ROUTE_RULE_NAME%` are substituted. Off when absent.
     pub route_stat_name: Option<String>,
 }
 

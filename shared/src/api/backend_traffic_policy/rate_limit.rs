@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde::Serialize;
 
 string_enum! {
-    /// The span of time that a limit is for.
+    /// The unit of time of a rate limit.
     pub open enum RateLimitUnit {
         Second = "Second",
         Minute = "Minute",
@@ -29,43 +29,43 @@ string_enum! {
     }
 }
 
-/// How many requests there are in a span of time.
+/// Global and local rate limits.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct RateLimitSpec {
-    /// Deprecated: leave it out, and both `global` and `local` count. With it only the one it names does.
+    /// Deprecated: omit it, and both `global` and `local` apply. If set, only the one it names applies.
     pub r#type: Option<RateLimitType>,
-    /// Limits for all proxies together, counted by the rate limit service that `rateLimit` of the EnvoyGateway file asks for.
-    /// Without one, routes with such a limit answer 500.
+    /// Limits shared by all proxies, counted by the rate limit service that `rateLimit` in the EnvoyGateway file
+    /// enables. Without that service, routes with a global limit respond with 500.
     pub global: Option<GlobalRateLimit>,
-    /// Limits that each proxy counts for itself: with three proxies, three times as many requests get through. Every
-    /// entry in `matches` of a route and every hostname has the limits for itself, too.
+    /// Limits that apply to each proxy separately: three proxies let three times as many requests through. Each entry
+    /// in a route's `matches` and each hostname also has its own counter.
     pub local: Option<LocalRateLimit>,
 }
 
 string_enum! {
-    /// Whether proxies count together or each for itself.
+    /// Whether a limit is shared by all proxies or applies to each separately.
     pub closed enum RateLimitType {
         Global = "Global",
         Local = "Local",
     }
 }
 
-/// Limits for all proxies together.
+/// Limits shared by all proxies.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GlobalRateLimit {
-    /// The limits. A request counts for every rule that it matches, and is refused when one of them is used up.
+    /// The limits. A request counts against every rule it matches, and is rejected if any of them is exhausted.
     #[schemars(length(max = 256))]
     pub rules: Vec<RateLimitRule>,
 }
 
-/// Limits that each proxy counts for itself.
+/// Limits that apply to each proxy separately.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct LocalRateLimit {
-    /// The limits. If a request matches several rules, the strictest one counts. One rule may have no
-    /// `clientSelectors`: it is for requests that match no other.
+    /// The limits. If a request matches several rules, the strictest applies. One rule may omit `clientSelectors`: it
+    /// applies to requests that match no other rule.
     #[schemars(length(max = 16), extend("x-kubernetes-validations" = [
         rule(
             "self.all(r, !has(r.cost) || !has(r.cost.response))",
@@ -79,26 +79,26 @@ pub struct LocalRateLimit {
     pub rules: Vec<RateLimitRule>,
 }
 
-/// A limit and the requests it is for.
+/// A limit and the requests it applies to.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 pub struct RateLimitRule {
-    /// Requests the limit is for. They have to meet the conditions of all entries. When absent, all requests, or in
-    /// `local` those that match no other rule.
+    /// Selects the requests that the limit applies to. A request must match all entries. When absent, selects all
+    /// requests, or in `local` those that match no other rule.
     #[schemars(length(max = 8))]
     pub client_selectors: Vec<RateLimitSelectCondition>,
-    /// How many requests there may be.
+    /// The allowed request rate.
     pub limit: RateLimitValue,
     /// How much of the limit a request uses up. 1 when absent. Has no effect in `local`.
     pub cost: Option<RateLimitCost>,
-    /// Counts the requests of all routes the policy is attached to together. When absent or false, every entry in
-    /// `matches` of a route and every hostname has the limit for itself. Has no effect in `local`.
+    /// Shares one counter among all routes the policy is attached to. When absent or false, each entry in a route's
+    /// `matches` and each hostname has its own counter. Has no effect in `local`.
     pub shared: Option<bool>,
-    /// Counts requests and refuses none, to try a limit out. Off when absent. In `local` only for rules with
-    /// `clientSelectors`.
+    /// Counts requests without rejecting any, to try out a limit. Off when absent. In `local`, works only for rules
+    /// with `clientSelectors`.
     pub shadow_mode: Option<bool>,
-    /// Tells clients in `X-RateLimit-*` headers how much of the limit is left (`DraftVersion03`), or doesn't (`Off`).
-    /// When absent, `headers.disableRateLimitHeaders` of the ClientTrafficPolicy counts.
+    /// `DraftVersion03` reports the remaining quota to clients in `X-RateLimit-*` headers; `Off` omits them. When
+    /// absent, `headers.disableRateLimitHeaders` of the ClientTrafficPolicy applies.
     pub x_rate_limit_headers: Option<XRateLimitHeadersOption>,
 }
 
@@ -115,11 +115,11 @@ pub struct RateLimitSelectCondition {
     /// Headers that a request must have, all of them.
     #[schemars(length(max = 128))]
     pub headers: Vec<RateLimitHeaderMatch>,
-    /// Methods, one of which a request must have.
+    /// HTTP methods. A request must use one of them.
     pub methods: Vec<RateLimitMethodMatch>,
     /// Path that a request must have.
     pub path: Option<PathMatch>,
-    /// Addresses, one of which the client must have.
+    /// Address range that the client must be in.
     #[serde(rename = "sourceCIDR")]
     pub source_cidr: Option<RateLimitSourceMatch>,
     /// Query parameters that a request must have, all of them.
@@ -131,17 +131,17 @@ pub struct RateLimitSelectCondition {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct RateLimitHeaderMatch {
-    /// What `value` is: `Exact` (the default) the whole value, `RegularExpression` a pattern in RE2 syntax. `Distinct`
-    /// takes any value, and each has the limit for itself.
+    /// How the header is matched. `Exact` (the default): it equals `value`. `RegularExpression`: it matches the RE2
+    /// pattern in `value`. `Distinct`: any value matches, and each value has its own counter.
     #[schemars(extend("default" = "Exact"))]
     pub r#type: Option<RateLimitHeaderMatchType>,
     /// Name of the header.
     #[schemars(length(min = 1, max = 256))]
     pub name: String,
-    /// Value that the header must have, or a pattern for it. Needed, except for `type: Distinct`, which has none.
+    /// Value or pattern that the header must match. Required, except with `type: Distinct`, which takes none.
     #[schemars(length(max = 1024))]
     pub value: Option<String>,
-    /// Turns the condition around: the header must not match. Off when absent. Not with `type: Distinct`.
+    /// Inverts the condition: the header must not match. Off when absent. Not with `type: Distinct`.
     #[schemars(extend("default" = false))]
     pub invert: Option<bool>,
 }
@@ -152,22 +152,22 @@ pub struct RateLimitHeaderMatch {
 pub struct RateLimitMethodMatch {
     /// The method, such as `POST`.
     pub value: HttpMethod,
-    /// Turns the condition around: a request must have another method. Off when absent.
+    /// Inverts the condition: the request must use a different method. Off when absent.
     #[schemars(extend("default" = false))]
     pub invert: Option<bool>,
 }
 
-/// Addresses, one of which the client must have.
+/// An address range that the client must be in.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct RateLimitSourceMatch {
-    /// `Exact` (the default): all of these clients share the limit. `Distinct`: each address has it for itself.
+    /// `Exact` (the default): all clients in the range share one counter. `Distinct`: each address has its own counter.
     #[schemars(extend("default" = "Exact"))]
     pub r#type: Option<RateLimitSourceMatchType>,
     /// Range of addresses, such as `192.168.0.0/24`, or `192.168.0.1/32` for a single one.
     #[schemars(length(min = 1, max = 256))]
     pub value: String,
-    /// Turns the condition around: the client must have an address outside of the range. Off when absent.
+    /// Inverts the condition: the client's address must be outside the range. Off when absent.
     #[schemars(extend("default" = false))]
     pub invert: Option<bool>,
 }
@@ -176,23 +176,23 @@ pub struct RateLimitSourceMatch {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct RateLimitQueryParamMatch {
-    /// What `value` is: `Exact` (the default) the whole value, `RegularExpression` a pattern in RE2 syntax. `Distinct`
-    /// takes any value, and each has the limit for itself.
+    /// How the parameter is matched. `Exact` (the default): it equals `value`. `RegularExpression`: it matches the RE2
+    /// pattern in `value`. `Distinct`: any value matches, and each value has its own counter.
     #[schemars(extend("default" = "Exact"))]
     pub r#type: Option<RateLimitQueryParamMatchType>,
     /// Name of the parameter.
     #[schemars(length(min = 1, max = 256))]
     pub name: String,
-    /// Value that the parameter must have, or a pattern for it. Needed, except for `type: Distinct`, which has none.
+    /// Value or pattern that the parameter must match. Required, except with `type: Distinct`, which takes none.
     #[schemars(length(max = 1024))]
     pub value: Option<String>,
-    /// Turns the condition around: the parameter must not match. Off when absent. Not with `type: Distinct`.
+    /// Inverts the condition: the parameter must not match. Off when absent. Not with `type: Distinct`.
     #[schemars(extend("default" = false))]
     pub invert: Option<bool>,
 }
 
 string_enum! {
-    /// How that header is compared; by `Distinct` each value has its own count.
+    /// How a header is matched. With `Distinct`, each value has its own counter.
     pub closed enum RateLimitHeaderMatchType {
         Exact = "Exact",
         RegularExpression = "RegularExpression",
@@ -201,7 +201,7 @@ string_enum! {
 }
 
 string_enum! {
-    /// How that parameter is compared; by `Distinct` each value has its own count.
+    /// How a query parameter is matched. With `Distinct`, each value has its own counter.
     pub closed enum RateLimitQueryParamMatchType {
         Exact = "Exact",
         RegularExpression = "RegularExpression",
@@ -210,29 +210,29 @@ string_enum! {
 }
 
 string_enum! {
-    /// How addresses are counted: together, or by `Distinct` each for itself.
+    /// Whether addresses share one counter or, with `Distinct`, each has its own.
     pub closed enum RateLimitSourceMatchType {
         Exact = "Exact",
         Distinct = "Distinct",
     }
 }
 
-/// A number of requests in a span of time.
+/// A number of requests per unit of time.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 pub struct RateLimitValue {
-    /// How many requests there may be in one `unit`. In `local` at least 1.
+    /// Requests allowed per `unit`. At least 1 in `local`.
     #[schemars(range(max = u32::MAX), extend("format" = "int64"))]
     pub requests: u32,
-    /// Span of time: `Second`, `Minute`, `Hour`, `Day`, `Week`, `Month` or `Year`. In `local` it has to be a multiple
-    /// of the unit of the rule without `clientSelectors`.
+    /// Unit of time: `Second`, `Minute`, `Hour`, `Day`, `Week`, `Month` or `Year`. In `local`, it must be a multiple of
+    /// the unit of the rule without `clientSelectors`.
     pub unit: RateLimitUnit,
-    /// Where a filter may have put another limit for the request, as `requests_per_unit` and `unit`. Has no effect in
-    /// `local`.
+    /// Dynamic metadata in which a filter can override the limit for a request, with `requests_per_unit` and `unit`.
+    /// Has no effect in `local`.
     pub from_metadata: Option<RateLimitValueMetadata>,
 }
 
-/// Where dynamic metadata holds a limit.
+/// The location of a limit in dynamic metadata.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RateLimitValueMetadata {
@@ -248,9 +248,9 @@ pub struct RateLimitValueMetadata {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct RateLimitCost {
-    /// What is used up when the request comes. 1 when absent. If there isn't as much left, the request is refused.
+    /// Cost charged when the request arrives. 1 when absent. If less than that remains, the request is rejected.
     pub request: Option<RateLimitCostSpecifier>,
-    /// What is used up when the response has been sent, which only later requests feel. Nothing when absent.
+    /// Cost charged after the response is sent, so it affects only later requests. No cost when absent.
     pub response: Option<RateLimitCostSpecifier>,
 }
 
@@ -263,10 +263,10 @@ pub struct RateLimitCost {
 pub struct RateLimitCostSpecifier {
     /// Where the amount comes from: `Number` from `number`, `Metadata` from `metadata`.
     pub from: RateLimitCostFrom,
-    /// The amount, up to 1000000000. 0 only checks whether anything is left.
+    /// The cost, up to 1000000000. 0 only checks that the limit isn't exhausted.
     #[schemars(extend("minimum" = null))]
     pub number: Option<u64>,
-    /// Where a filter puts the amount, such as the number of tokens a language model used.
+    /// Dynamic metadata in which a filter stores the cost, such as the number of tokens a language model used.
     pub metadata: Option<RateLimitCostMetadata>,
 }
 
@@ -278,7 +278,7 @@ string_enum! {
     }
 }
 
-/// Where dynamic metadata holds an amount.
+/// The location of a cost in dynamic metadata.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RateLimitCostMetadata {

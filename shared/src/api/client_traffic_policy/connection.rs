@@ -1,4 +1,4 @@
-//! Limits and time-outs of connections of clients in ClientTrafficPolicy.
+//! Limits and timeouts for client connections in ClientTrafficPolicy.
 
 use crate::api::duration::Duration;
 use crate::api::kubernetes::quantity::Quantity;
@@ -10,10 +10,10 @@ use schemars::JsonSchema;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ClientConnection {
-    /// Limits how many connections there are at once, how long each lives, and how many requests it carries.
+    /// Limits the number of concurrent connections, their lifetime, and the requests per connection.
     pub connection_limit: Option<ConnectionLimit>,
-    /// How much data of one connection the proxy buffers before the sender has to wait, such as `64Ki`. 32Ki when
-    /// absent. More makes large transfers faster and takes memory for every connection.
+    /// How much data the proxy buffers per connection before it pauses the sender, such as `64Ki`. 32Ki when absent. A
+    /// larger buffer speeds up large transfers, but uses more memory per connection.
     #[schemars(with = "Bytes")]
     pub buffer_limit: Option<Quantity>,
     /// Has no effect. See `bufferLimit`.
@@ -25,40 +25,41 @@ pub struct ClientConnection {
     pub max_accept_per_socket_event: Option<u32>,
 }
 
-/// How many connections there may be, how long each lives, and how much it carries.
+/// Limits on the number of connections, their lifetime, and the requests on them.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("!has(self.closeDelay) || has(self.value)", "closeDelay needs value"),
 ]))]
 pub struct ConnectionLimit {
-    /// How many connections each proxy keeps open at once. Further ones are closed, at once or after `closeDelay`. No
-    /// limit when absent.
+    /// Maximum concurrent connections per proxy. Further ones are closed, immediately or after `closeDelay`. No limit
+    /// when absent.
     #[schemars(range(min = 1))]
     pub value: Option<i64>,
-    /// How long a connection above the limit is held before it is closed, which slows down clients that try again and
-    /// again. Needs `value`.
+    /// How long a connection over the limit is held before it is closed, which slows down clients that keep
+    /// reconnecting. Needs `value`.
     pub close_delay: Option<Duration>,
-    /// Closes an HTTP connection this long after it was opened, as soon as it carries no request. No limit when absent.
+    /// Closes an HTTP connection this long after it was opened, once it has no active request. No limit when absent.
     pub max_connection_duration: Option<Duration>,
     /// Closes an HTTP connection after this many requests. 1 turns keep-alive off. No limit when absent.
     #[schemars(extend("minimum" = null))]
     pub max_requests_per_connection: Option<u32>,
-    /// Breaks a request off after this long, even while data flows: downloads and WebSockets too. No limit when absent.
+    /// Aborts a request after this long, even while data is flowing, so it also ends downloads and WebSockets. No limit
+    /// when absent.
     pub max_stream_duration: Option<Duration>,
 }
 
-/// How long clients may take, and how long they may be silent.
+/// Timeouts for client connections and requests, including idle timeouts.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ClientTimeout {
-    /// Time-outs of connections, whatever they carry.
+    /// Connection timeouts, for any protocol.
     pub tcp: Option<TcpClientTimeout>,
-    /// Time-outs of HTTP connections and requests.
+    /// Timeouts for HTTP connections and requests.
     pub http: Option<HttpClientTimeout>,
 }
 
-/// Time-outs of connections from clients.
+/// Timeouts for connections from clients.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct TcpClientTimeout {
@@ -67,12 +68,12 @@ pub struct TcpClientTimeout {
     pub idle_timeout: Option<Duration>,
     /// Closes a connection whose TLS handshake takes longer than this. No limit when absent.
     pub tls_handshake_timeout: Option<Duration>,
-    /// Closes a new connection when the proxy can't tell within this time what it carries, because the client sends
+    /// Closes a new connection if the proxy can't detect its protocol within this time, because the client sends
     /// nothing. 15s when absent.
     pub connection_inspection_timeout: Option<Duration>,
 }
 
-/// Time-outs of HTTP connections and requests from clients.
+/// Timeouts for HTTP connections and requests from clients.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct HttpClientTimeout {
@@ -80,9 +81,9 @@ pub struct HttpClientTimeout {
     pub request_received_timeout: Option<Duration>,
     /// How long a client may take to send the headers of a request, before it gets 408. No limit when absent.
     pub request_headers_received_timeout: Option<Duration>,
-    /// Closes a connection without requests for this long. 1h when absent, `0s` for never.
+    /// Closes a connection that has had no requests for this long. 1h when absent, `0s` for never.
     pub idle_timeout: Option<Duration>,
     /// Ends a request when neither client nor backend sends anything for this long. 5m when absent, or at least 1h for
-    /// routes with a request time-out. A BackendTrafficPolicy can set it for its routes.
+    /// routes with a request timeout. A BackendTrafficPolicy can override it for its routes.
     pub stream_idle_timeout: Option<Duration>,
 }

@@ -30,7 +30,7 @@ use serde::Deserialize;
 use serde::Serialize;
 use tls::ClientTlsSettings;
 
-/// Decides how listeners treat clients: TLS, HTTP versions, headers, time-outs and limits.
+/// Configures how listeners handle clients: TLS, HTTP versions, headers, timeouts and limits.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ClientTrafficPolicy {
@@ -40,7 +40,7 @@ pub struct ClientTrafficPolicy {
     pub metadata: ObjectMeta,
     /// What the policy is attached to and what it sets.
     pub spec: ClientTrafficPolicySpec,
-    /// What became of the policy, for each Gateway it concerns.
+    /// Status of the policy for each Gateway it affects.
     pub status: Option<PolicyStatus>,
 }
 
@@ -55,40 +55,40 @@ pub struct ClientTrafficPolicy {
 pub struct ClientTrafficPolicySpec {
     /// The object the policy is attached to. Deprecated: use `targetRefs`.
     pub target_ref: Option<LocalPolicyTargetReferenceWithSectionName>,
-    /// Gateways or ListenerSets in the policy's namespace that it is attached to, or single listeners of them. A policy
-    /// on a listener counts instead of one on its whole Gateway; they aren't merged.
+    /// Gateways, ListenerSets or individual listeners in the policy's namespace that it is attached to. A policy on a
+    /// listener overrides one on its Gateway; they aren't merged.
     pub target_refs: Vec<LocalPolicyTargetReferenceWithSectionName>,
-    /// Attaches the policy to all objects of a kind that have certain labels.
+    /// Attaches the policy to all objects of a kind that match a label selector.
     pub target_selectors: Vec<TargetSelector>,
-    /// Sends TCP keep-alive probes to silent clients, to notice dead connections. Off when absent.
+    /// Sends TCP keep-alive probes on idle client connections, to detect dead ones. Off when absent.
     pub tcp_keepalive: Option<TcpKeepalive>,
     /// Deprecated: use `proxyProtocol`. `true` stands for `proxyProtocol: {}`.
     pub enable_proxy_protocol: Option<bool>,
-    /// Reads the client's address from the PROXY protocol header that a load balancer in front sends first on each
-    /// connection. Connections without it are closed. Counts for all listeners on the same port.
+    /// Reads the client's address from the PROXY protocol header, which a load balancer in front of the proxy sends at
+    /// the start of each connection. Connections without it are closed. Applies to all listeners on the same port.
     pub proxy_protocol: Option<ProxyProtocolSettings>,
-    /// Where the address of a client is read, which logs, rate limits and rules about addresses use. When absent, it is
-    /// the one the connection comes from.
+    /// How the client's address is determined for logs, rate limits and address-based rules. When absent, the source
+    /// address of the connection is used.
     #[serde(rename = "clientIPDetection")]
     pub client_ip_detection: Option<ClientIpDetectionSettings>,
-    /// TLS with clients: versions, ciphers, and the certificates they must show. Only for listeners at which TLS ends.
+    /// TLS with clients: versions, ciphers and client certificates. Only for listeners that terminate TLS.
     pub tls: Option<ClientTlsSettings>,
-    /// How paths are tidied up before a route is chosen.
+    /// How paths are normalized before a route is chosen.
     pub path: Option<PathSettings>,
-    /// What happens to headers of all requests and responses of the listener.
+    /// Header handling for all requests and responses on the listener.
     pub headers: Option<HeaderSettings>,
-    /// How long clients may take, and how long they may be silent.
+    /// Timeouts for client connections and requests, including idle timeouts.
     pub timeout: Option<ClientTimeout>,
     /// Limits and buffers of connections that clients open.
     pub connection: Option<ClientConnection>,
-    /// Options of HTTP/1.1 and older versions.
+    /// Options for HTTP/1.1 and older versions.
     pub http1: Option<Http1Settings>,
-    /// Options of HTTP/2.
+    /// HTTP/2 options.
     pub http2: Option<Http2Settings>,
-    /// Offers HTTP/3 as well, on the UDP port with the listener's number. Write `{}`. Only for listeners with TLS, and
-    /// not together with `tls.clientValidation`.
+    /// Also serves HTTP/3, over UDP on the listener's port number. Set it to `{}`. Only for listeners with TLS, and
+    /// can't be combined with `tls.clientValidation`.
     pub http3: Option<Http3Settings>,
-    /// Options of gRPC.
+    /// gRPC options.
     pub grpc: Option<GrpcSettings>,
     /// Lets the proxy answer health checks itself, for a load balancer in front of it.
     pub health_check: Option<HealthCheckSettings>,
@@ -97,30 +97,30 @@ pub struct ClientTrafficPolicySpec {
     pub scheme: Option<SchemeHeaderTransform>,
 }
 
-/// The PROXY protocol on connections of clients.
+/// The PROXY protocol on client connections.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("minProperties" = 0))]
 pub struct ProxyProtocolSettings {
-    /// Also accepts connections without the header. When absent or false, they are closed. Whoever can reach the
-    /// listener directly can pretend to have any address then.
+    /// Also accepts connections without the PROXY protocol header. Anyone who can reach the listener directly can then
+    /// spoof their address. When absent or false, such connections are closed.
     pub optional: Option<bool>,
 }
 
-/// How paths are tidied up before a route is chosen.
+/// How paths are normalized before a route is chosen.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct PathSettings {
-    /// What happens to `%2F` and `%5C`, which stand for slashes. `UnescapeAndRedirect` (the default) sends the client
-    /// to the path with real slashes, `UnescapeAndForward` goes on with that path, `RejectRequest` answers 400.
-    /// `KeepUnchanged` leaves them, which can lead requests past rules about paths if the backend reads them as
+    /// How the escaped slashes `%2F` and `%5C` are handled. `UnescapeAndRedirect` (the default) redirects the client to
+    /// the unescaped path, `UnescapeAndForward` continues with the unescaped path, `RejectRequest` responds with 400.
+    /// `KeepUnchanged` leaves them escaped, which lets requests bypass path-based rules if the backend treats them as
     /// slashes.
     pub escaped_slashes_action: Option<PathEscapedSlashAction>,
-    /// Leaves slashes that follow each other. When absent or false, `/a//b` becomes `/a/b`.
+    /// Keeps consecutive slashes. When absent or false, `/a//b` becomes `/a/b`.
     pub disable_merge_slashes: Option<bool>,
 }
 
-/// What happens to headers of all requests and responses of a listener.
+/// Header handling for all requests and responses on a listener.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -132,11 +132,11 @@ pub struct PathSettings {
 pub struct HeaderSettings {
     /// Adds Envoy's own `X-Envoy-*` headers to requests and responses. Off when absent.
     pub enable_envoy_headers: Option<bool>,
-    /// Leaves `X-RateLimit-*` out of responses, by which clients see how much of a limit is left. When absent or false,
-    /// they are sent.
+    /// Omits the `X-RateLimit-*` response headers, which show clients their remaining quota. When absent or false, they
+    /// are sent.
     pub disable_rate_limit_headers: Option<bool>,
-    /// What backends learn about the client's certificate, from the header `X-Forwarded-Client-Cert`. When absent, the
-    /// header is removed from requests.
+    /// Which client certificate details backends get in the `X-Forwarded-Client-Cert` header. When absent, the header
+    /// is removed from requests.
     pub x_forwarded_client_cert: Option<XForwardedClientCert>,
     /// What happens to headers with an underscore in their name. `RejectRequest` (the default) refuses the request,
     /// `DropHeader` removes the header, `Allow` keeps it.
@@ -144,15 +144,15 @@ pub struct HeaderSettings {
     /// Deprecated: use `requestID`. `true` stands for `requestID: PreserveOrGenerate`.
     #[serde(rename = "preserveXRequestID")]
     pub preserve_x_request_id: Option<bool>,
-    /// Where `X-Request-ID` comes from. `Generate` (the default) makes a new one for every request,
-    /// `PreserveOrGenerate` only for those without one. `Preserve` and `Disable` never make one.
+    /// How `X-Request-ID` is set. `Generate` (the default) generates a new ID for every request, `PreserveOrGenerate`
+    /// only for requests without one. `Preserve` and `Disable` never generate one.
     #[serde(rename = "requestID")]
     pub request_id: Option<RequestIdAction>,
     /// Changes headers of requests before a route is chosen, so that routes see the result.
     pub early_request_headers: Option<EnvoyHttpHeaderFilter>,
-    /// Changes headers of responses last of all, after routes and policies did.
+    /// Changes response headers last, after all changes by routes and policies.
     pub late_response_headers: Option<EnvoyHttpHeaderFilter>,
-    /// How the `Host` header is tidied up.
+    /// How the `Host` header is normalized.
     pub host: Option<HostSettings>,
 }
 
@@ -160,15 +160,15 @@ pub struct HeaderSettings {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct EnvoyHttpHeaderFilter {
-    /// Gives these headers a value, in place of any they have.
+    /// Sets these headers, replacing any existing values.
     #[schemars(length(min = 1, max = 64))]
     #[schemars(extend("x-kubernetes-list-map-keys" = ["name"], "x-kubernetes-list-type" = "map"))]
     pub set: Vec<HttpHeader>,
-    /// Adds a value to these headers, besides any they have.
+    /// Adds a value to these headers, keeping any existing values.
     #[schemars(length(min = 1, max = 64))]
     #[schemars(extend("x-kubernetes-list-map-keys" = ["name"], "x-kubernetes-list-type" = "map"))]
     pub add: Vec<HttpHeader>,
-    /// Gives these headers a value where the message doesn't have them.
+    /// Sets these headers only if they aren't already present.
     #[schemars(length(min = 1, max = 64))]
     #[schemars(extend("x-kubernetes-list-map-keys" = ["name"], "x-kubernetes-list-type" = "map"))]
     pub add_if_absent: Vec<HttpHeader>,
@@ -180,7 +180,7 @@ pub struct EnvoyHttpHeaderFilter {
     pub remove_on_match: Vec<StringMatch>,
 }
 
-/// What the header `X-Forwarded-Client-Cert` tells backends.
+/// The client certificate details that backends get in the `X-Forwarded-Client-Cert` header.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -191,17 +191,18 @@ pub struct EnvoyHttpHeaderFilter {
     ),
 ]))]
 pub struct XForwardedClientCert {
-    /// What happens to the header. `Sanitize` (the default) removes it. When the client showed a certificate,
-    /// `SanitizeSet` replaces it by that certificate's details, `AppendForward` adds them to it, and `ForwardOnly`
-    /// passes it on; otherwise these three remove it, too. `AlwaysForwardOnly` passes on whatever a client sends.
+    /// How the header is handled. `Sanitize` (the default) removes it. If the client presented a certificate,
+    /// `SanitizeSet` replaces the header with that certificate's details, `AppendForward` appends them to it, and
+    /// `ForwardOnly` forwards it unchanged; without a certificate, these three remove it too. `AlwaysForwardOnly`
+    /// forwards whatever the client sends.
     pub mode: Option<XfccForwardMode>,
-    /// Details of the client's certificate besides its hash: `Subject`, `Cert` (all of it), `Chain`, and of its names
-    /// `DNS` and `URI`. Needs `mode` `AppendForward` or `SanitizeSet`.
+    /// Client certificate details to include besides its hash: `Subject`, `Cert` (the whole certificate), `Chain`, and
+    /// the subject alternative names `DNS` and `URI`. Needs `mode` `AppendForward` or `SanitizeSet`.
     #[schemars(length(max = 5))]
     pub cert_details_to_add: Vec<XfccCertData>,
 }
 
-/// How the `Host` header is tidied up.
+/// How the `Host` header is normalized.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct HostSettings {
@@ -210,25 +211,25 @@ pub struct HostSettings {
     pub strip_trailing_host_dot: Option<bool>,
 }
 
-/// Options of HTTP/1.1 and older versions.
+/// Options for HTTP/1.1 and older versions.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct Http1Settings {
-    /// Passes trailers on, the headers after a body. When absent or false, they are dropped.
+    /// Forwards trailers, the headers that follow a body. When absent or false, they are dropped.
     pub enable_trailers: Option<bool>,
-    /// Keeps capital letters in names of headers. When absent or false, clients and backends get names in lower case.
+    /// Preserves the case of header names. When absent or false, clients and backends get them in lower case.
     pub preserve_header_case: Option<bool>,
     /// Accepts HTTP/1.0 and HTTP/0.9 as well. `{}` is enough.
     pub http10: Option<Http10Settings>,
-    /// Closes connections shortly after `maxConnectionDuration`, even when the client is about to send a request, which
-    /// then fails. When absent or false, the client is told with its next response.
+    /// Closes connections shortly after `maxConnectionDuration`, even if the client is about to send a request, which
+    /// then fails. When absent or false, the proxy announces the close in its next response.
     pub disable_safe_max_connection_duration: Option<bool>,
     /// Values of the `Upgrade` header that are ignored, such as `TLS/1.2`: the request is handled as if it had none.
     /// Other upgrades that the route doesn't allow are refused with 403.
     pub ignored_upgrade_types: Vec<StringMatch>,
 }
 
-/// Options of HTTP/1.0.
+/// HTTP/1.0 options.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct Http10Settings {
@@ -237,16 +238,16 @@ pub struct Http10Settings {
     pub use_default_host: Option<bool>,
 }
 
-/// HTTP/3; it has no settings, being there switches it on.
+/// HTTP/3. It has no settings; its presence enables it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Http3Settings {}
 
-/// Options of gRPC.
+/// gRPC options.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct GrpcSettings {
-    /// Understands gRPC-Web, by which browsers call gRPC backends. When absent, listeners with GRPCRoutes do so and
-    /// others don't.
+    /// Enables gRPC-Web, which browsers use to call gRPC backends. When absent, it is enabled only on listeners with
+    /// GRPCRoutes.
     pub enable_web: Option<bool>,
 }
 

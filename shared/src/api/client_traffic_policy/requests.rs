@@ -1,4 +1,4 @@
-//! How listeners treat clients: the pieces of ClientTrafficPolicy that the IR carries on.
+//! Request handling on listeners: the ClientTrafficPolicy types that the IR reuses.
 
 use crate::api::schema::constraints::Cidr;
 use crate::api::schema::rules::rule;
@@ -48,7 +48,7 @@ string_enum! {
 }
 
 string_enum! {
-    /// A part of the client's certificate that backends are told.
+    /// A detail of the client certificate that is forwarded to backends.
     pub closed enum XfccCertData {
         Subject = "Subject",
         Cert = "Cert",
@@ -58,7 +58,7 @@ string_enum! {
     }
 }
 
-/// Where the address of a client is read. Exactly one way is set.
+/// How the client's address is determined. Set exactly one field.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -68,21 +68,21 @@ string_enum! {
     ),
 ]))]
 pub struct ClientIpDetectionSettings {
-    /// Reads it from `X-Forwarded-For`. Clients can send that header too, so this is for listeners behind proxies you
-    /// trust.
+    /// Reads the address from `X-Forwarded-For`. Clients can send that header too, so use this only for listeners
+    /// behind proxies you trust.
     pub x_forwarded_for: Option<XForwardedForSettings>,
-    /// Reads it from another header, which a proxy in front has to set on every request.
+    /// Reads the address from another header, which a proxy in front must set on every request.
     pub custom_header: Option<CustomHeaderExtensionSettings>,
-    /// Takes the address the connection comes from, like without `clientIPDetection`. Write `{}`.
+    /// Uses the source address of the connection, the same as without `clientIPDetection`. Set it to `{}`.
     #[serde(rename = "directSourceIP")]
     pub direct_source_ip: Option<DirectSourceIpSettings>,
 }
 
-/// The client's address is the connection's; this has no options.
+/// Uses the source address of the connection. It has no options.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DirectSourceIpSettings {}
 
-/// Which entry of `X-Forwarded-For` is the client. One way to tell is set.
+/// Which entry of `X-Forwarded-For` is the client's address. Set either `numTrustedHops` or `trustedCIDRs`.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -93,16 +93,16 @@ pub struct DirectSourceIpSettings {}
     ),
 ]))]
 pub struct XForwardedForSettings {
-    /// Takes the address at this place, counted from the right: 1 is the last one, 2 the one before it. Excludes
-    /// `trustedCIDRs`.
+    /// Uses the address at this position, counted from the right: 1 is the last one, 2 the one before it. Can't be
+    /// combined with `trustedCIDRs`.
     #[schemars(extend("minimum" = null))]
     pub num_trusted_hops: Option<u32>,
-    /// Addresses of proxies you trust, as ranges such as `10.0.0.0/8`. When a connection comes from one of them, the
-    /// client is the last entry that is in none. Excludes `numTrustedHops`.
+    /// Address ranges of proxies you trust, such as `10.0.0.0/8`. For a connection from one of them, the client's
+    /// address is the last entry outside these ranges. Can't be combined with `numTrustedHops`.
     #[schemars(with = "Vec<Cidr>", length(min = 1))]
     #[serde(rename = "trustedCIDRs")]
     pub trusted_cidrs: Vec<String>,
-    /// Passes `X-Forwarded-For` on as it came. When absent or false, the address the connection comes from is added to
+    /// Forwards `X-Forwarded-For` unchanged. When absent or false, the source address of the connection is appended to
     /// it.
     pub disable_x_forwarded_for_append: Option<bool>,
 }
@@ -114,8 +114,8 @@ pub struct CustomHeaderExtensionSettings {
     /// Name of the header, such as `X-Real-IP`.
     #[schemars(length(min = 1, max = 255), regex(pattern = "^[A-Za-z0-9-]+$"))]
     pub name: String,
-    /// Refuses requests with 403 when the header holds no address. When absent or false, the address the connection
-    /// comes from counts for them.
+    /// Rejects requests with 403 when the header holds no address. When absent or false, such requests use the source
+    /// address of the connection.
     pub fail_closed: Option<bool>,
 }
 
@@ -124,7 +124,7 @@ pub struct CustomHeaderExtensionSettings {
 #[serde(rename_all = "camelCase")]
 pub struct HealthCheckSettings {
     /// The path, such as `/healthz`. The proxy answers requests for exactly this path with 200, or with 503 while it
-    /// shuts down. Routes don't get them.
+    /// shuts down. They never reach a route.
     #[schemars(length(min = 1, max = 1024))]
     pub path: String,
 }

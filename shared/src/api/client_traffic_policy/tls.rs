@@ -13,7 +13,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::Serialize;
 
-/// TLS with clients: versions, ciphers, and the certificates they must show.
+/// TLS with clients: versions, ciphers and client certificates.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -21,32 +21,32 @@ use serde::Serialize;
     TLS_VERSIONS_IN_ORDER,
 ]))]
 pub struct ClientTlsSettings {
-    /// Asks clients for certificates and checks them (mutual TLS). When absent, clients need none.
+    /// Requests and verifies client certificates (mutual TLS). When absent, clients need no certificate.
     pub client_validation: Option<ClientValidationContext>,
     /// Oldest TLS version that is accepted. 1.2 when absent; older ones aren't safe.
     pub min_version: Option<TlsVersion>,
     /// Newest TLS version that is accepted. 1.3 when absent.
     pub max_version: Option<TlsVersion>,
-    /// Ciphers for TLS 1.2 and older, such as `ECDHE-RSA-AES128-GCM-SHA256`. When absent, a choice of safe ones. TLS
-    /// 1.3 has its own, which can't be chosen.
+    /// Ciphers for TLS 1.2 and older, such as `ECDHE-RSA-AES128-GCM-SHA256`. When absent, a secure default set. TLS 1.3
+    /// ciphers aren't configurable.
     pub ciphers: Vec<String>,
     /// Curves for the key exchange, the preferred one first. `X25519` and `P-256` when absent.
     pub ecdh_curves: Vec<String>,
-    /// Signature algorithms that are accepted, such as `ecdsa_secp256r1_sha256`, the preferred one first. When absent,
-    /// all that are safe.
+    /// Accepted signature algorithms, such as `ecdsa_secp256r1_sha256`, in order of preference. When absent, all secure
+    /// ones.
     pub signature_algorithms: Vec<String>,
-    /// Protocols that clients are offered: `h2`, `http/1.1` or `http/1.0`, the preferred one first. `h2` and `http/1.1`
-    /// when absent, and none on TLS listeners. An empty list offers none.
+    /// Protocols offered to clients with ALPN, in order of preference: `h2`, `http/1.1` or `http/1.0`. When absent,
+    /// `h2` and `http/1.1`, but none on listeners with protocol TLS. An empty list offers none.
     #[schemars(with = "Vec<String>")]
     pub alpn_protocols: Option<Vec<AlpnProtocol>>,
-    /// Takes fingerprints of clients from the way they begin TLS, for access logs and headers: `JA3`, `JA4` or both.
+    /// Fingerprints to compute from each client's TLS handshake, for access logs and headers: `JA3`, `JA4` or both.
     /// None when absent.
     pub fingerprints: Vec<TlsFingerprintType>,
-    /// Lets clients that come back shorten the handshake.
+    /// TLS session resumption, which shortens the handshake for returning clients.
     pub session: Option<Session>,
 }
 
-/// The certificates clients must show.
+/// How client certificates are verified.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -60,12 +60,12 @@ pub struct ClientValidationContext {
     /// Deprecated: use `mode`. `true` stands for `mode: VerifyIfGiven`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub optional: bool,
-    /// How much is asked of clients. `RequireAndVerify` (the default): a certificate from a trusted authority.
-    /// `VerifyIfGiven`: the same, but clients without a certificate get in. `RequireAny`: any certificate. `Request`:
-    /// nothing. The last two keep nobody out.
+    /// What clients must present. `RequireAndVerify` (the default): a certificate from a trusted CA. `VerifyIfGiven`:
+    /// the same, but clients without a certificate are accepted too. `RequireAny`: any certificate. `Request`: nothing.
+    /// The last two provide no access control.
     pub mode: Option<ClientValidationModeType>,
-    /// Secrets or ConfigMaps with certificates of the authorities to trust, under `ca.crt` in PEM form. Needed unless
-    /// `mode` is `Request` or `RequireAny`. One in another namespace needs a ReferenceGrant there.
+    /// Secrets or ConfigMaps with the CA certificates to trust, in PEM format under `ca.crt`. Required unless `mode` is
+    /// `Request` or `RequireAny`. A reference to another namespace needs a ReferenceGrant there.
     #[schemars(length(max = 8))]
     pub ca_certificate_refs: Vec<SecretObjectReference>,
     /// Accepts only certificates with one of these public keys, given by the SHA-256 hash of the key in Base64.
@@ -73,10 +73,10 @@ pub struct ClientValidationContext {
     /// Accepts only these certificates, given by their SHA-256 hash in hexadecimal. With `spkiHashes` as well, one
     /// match in either list is enough.
     pub certificate_hashes: Vec<String>,
-    /// Accepts only certificates with one of these names. When absent, any client with a certificate from a trusted
-    /// authority gets in.
+    /// Accepts only certificates with one of these subject alternative names. When absent, any certificate from a
+    /// trusted CA is accepted.
     pub subject_alt_names: Option<SubjectAltNames>,
-    /// Refuses certificates that were revoked.
+    /// Certificate revocation lists (CRLs). Revoked certificates are rejected.
     pub crl: Option<CrlContext>,
     /// Also accepts certificates that have expired. Off when absent. Needs `mode` `VerifyIfGiven` or
     /// `RequireAndVerify`.
@@ -84,7 +84,7 @@ pub struct ClientValidationContext {
 }
 
 string_enum! {
-    /// How much is asked of clients when TLS begins.
+    /// Whether a client certificate is required, and whether it is verified.
     pub closed enum ClientValidationModeType {
         Request = "Request",
         RequireAny = "RequireAny",
@@ -93,7 +93,7 @@ string_enum! {
     }
 }
 
-/// Names in the certificate (subject alternative names), one of which must match.
+/// Subject alternative names. The certificate must match one of them.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct SubjectAltNames {
@@ -105,58 +105,58 @@ pub struct SubjectAltNames {
     pub ip_addresses: Vec<StringMatch>,
     /// URIs, such as the SPIFFE ID `spiffe://example.com/client`.
     pub uris: Vec<StringMatch>,
-    /// Names of other kinds, each told by its object identifier.
+    /// Names of other types, each identified by an object identifier (OID).
     pub other_names: Vec<OtherSanMatch>,
 }
 
-/// A name of another kind.
+/// A subject alternative name of another type.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct OtherSanMatch {
-    /// Object identifier of the kind of name, such as `1.3.6.1.4.1.311.20.2.3`.
+    /// Object identifier (OID) of the name's type, such as `1.3.6.1.4.1.311.20.2.3`.
     pub oid: String,
-    /// What the name is compared with, and how.
+    /// How the name is matched.
     #[serde(flatten)]
     pub string_match: StringMatch,
 }
 
-/// Lists of certificates that were revoked.
+/// Certificate revocation lists (CRLs).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CrlContext {
-    /// Secrets or ConfigMaps with the lists, under `ca.crl` in PEM form. Renew them in time: once a list is out of
-    /// date, the listener answers all requests with 500. One in another namespace needs a ReferenceGrant there.
+    /// Secrets or ConfigMaps with the CRLs, in PEM format under `ca.crl`. Renew them in time: once a CRL has expired,
+    /// the listener answers all requests with 500. A reference to another namespace needs a ReferenceGrant there.
     #[schemars(length(min = 1, max = 8))]
     pub refs: Vec<SecretObjectReference>,
-    /// Looks up only the client's own certificate. When absent or false, the authorities between it and the trusted one
-    /// are looked up as well, and each needs a list.
+    /// Checks only the client's own certificate for revocation. When absent or false, intermediate CAs are checked too,
+    /// and each needs a CRL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub only_verify_leaf_certificate: Option<bool>,
 }
 
-/// How clients that come back shorten the handshake.
+/// TLS session settings for returning clients.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct Session {
-    /// Ways in which a TLS session may be taken up again. It works with the proxy that had the session before, so it
+    /// Methods of TLS session resumption to enable. A session can only be resumed on the proxy that created it, so this
     /// helps less the more proxies there are. None when absent.
     pub resumption: Option<SessionResumption>,
 }
 
-/// Ways in which a TLS session may be taken up again.
+/// Methods of TLS session resumption.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct SessionResumption {
-    /// By tickets, which clients keep. Write `{}`.
+    /// Resumption with session tickets, which clients store. Set it to `{}`.
     pub stateless: Option<StatelessTlsSessionResumption>,
-    /// By session IDs, which the proxy keeps. Write `{}`.
+    /// Resumption with session IDs, which the proxy stores. Set it to `{}`.
     pub stateful: Option<StatefulTlsSessionResumption>,
 }
 
-/// By tickets; it has no settings.
+/// Resumption with session tickets. It has no settings.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct StatelessTlsSessionResumption {}
 
-/// By session identifiers; it has no settings.
+/// Resumption with session IDs. It has no settings.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct StatefulTlsSessionResumption {}

@@ -22,7 +22,7 @@ string_enum! {
     }
 }
 
-/// A gRPC service that reads and changes requests and responses, by the API
+/// A gRPC service that inspects and modifies requests and responses. It implements
 /// `envoy.service.ext_proc.v3.ExternalProcessor`.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
@@ -46,68 +46,69 @@ string_enum! {
     ),
 ]))]
 pub struct ExtProc {
-    /// Doesn't work here: use `backendRefs`.
+    /// Not supported here: use `backendRefs`.
     pub backend_ref: Option<BackendObjectReference>,
-    /// Where the service is: Services, ServiceImports or Backends that share the requests.
+    /// The Services, ServiceImports or Backends that run the processor. Calls are load balanced across them.
     #[schemars(length(max = 16))]
     pub backend_refs: Vec<EnvoyBackendRef>,
-    /// How the service is called: retries, load balancing, connections and so on.
+    /// Settings for calls to the service, such as retries, load balancing and connections.
     pub backend_settings: Option<ClusterSettings>,
-    /// How long the service may take to answer each message. 200 milliseconds when absent.
+    /// Timeout for the service's reply to each message. 200 milliseconds when absent.
     pub message_timeout: Option<Duration>,
-    /// Lets requests and responses pass unprocessed when the service fails or can't be reached. Not with the body mode
-    /// `FullDuplexStreamed`. False when absent: clients get an error.
+    /// Lets requests and responses through unprocessed when the service fails or is unreachable. Not allowed with body
+    /// mode `FullDuplexStreamed`. False when absent: clients get an error.
     #[schemars(extend("default" = false))]
     pub fail_open: Option<bool>,
-    /// What the service gets to see. When absent, neither headers nor bodies.
+    /// Which parts of requests and responses are sent to the service. When absent, neither headers nor bodies are.
     pub processing_mode: Option<ExtProcProcessingMode>,
-    /// Only shows requests and responses to the service, without waiting for answers or using them. Bodies can only be
-    /// `Streamed` then. False when absent.
+    /// Sends requests and responses to the service without waiting for its replies or applying them. `Streamed` is then
+    /// the only allowed body mode. False when absent.
     pub shadow_mode: Option<bool>,
-    /// Dynamic metadata of Envoy that the service may read and write. None when absent.
+    /// Envoy dynamic metadata that the service may read and write. None when absent.
     pub metadata: Option<ExtProcMetadata>,
-    /// Status that clients get when the service fails or can't be reached. 500 when absent. Without effect when
+    /// Status code returned to clients when the service fails or is unreachable. 500 when absent. Has no effect when
     /// `failOpen` is set.
     #[schemars(with = "ErrorStatus")]
     pub status_on_error: Option<i32>,
 }
 
-/// What a service gets to see.
+/// Which parts of requests and responses are sent to an external processor.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ExtProcProcessingMode {
-    /// Sends the headers of requests to the service, and more if it says so. When absent, nothing of requests is sent.
+    /// Sends request headers to the service, plus the body and attributes if configured here. When absent, no part of
+    /// the request is sent.
     pub request: Option<ProcessingModeOptions>,
-    /// Sends the headers of responses to the service, and more if it says so. When absent, nothing of responses is
-    /// sent.
+    /// Sends response headers to the service, plus the body and attributes if configured here. When absent, no part of
+    /// the response is sent.
     pub response: Option<ProcessingModeOptions>,
-    /// Lets the service itself choose for each request what else it wants to see. False when absent.
+    /// Lets the service change the processing mode per request, to receive further parts of it. False when absent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub allow_mode_override: bool,
 }
 
-/// What a service gets of requests or responses besides headers.
+/// The parts of a request or response that are sent to the service in addition to headers.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ProcessingModeOptions {
-    /// How the body is sent; when absent, it isn't. `Streamed` sends pieces as they come. `Buffered` sends it whole,
-    /// and one too long for Envoy's buffer is an error; `BufferedPartial` sends what fits then. `FullDuplexStreamed`
-    /// sends pieces, too, but the service answers when and in what pieces it likes.
+    /// How the body is sent; when absent, it is not sent. `Streamed` sends chunks as they arrive. `Buffered` sends the
+    /// whole body and fails if it exceeds Envoy's buffer; `BufferedPartial` sends the part that fits instead.
+    /// `FullDuplexStreamed` also sends chunks, but the service chooses the timing and chunking of its replies.
     pub body: Option<ExtProcBodyProcessingMode>,
-    /// Attributes of Envoy that are sent along, such as `request.path` or `source.address`.
+    /// Envoy attributes to send to the service, such as `request.path` or `source.address`.
     #[schemars(inner(regex(
         pattern = r"^(connection\.|source\.|destination\.|request\.|response\.|upstream\.|xds\.route_)[a-z_1-9]*$"
     )))]
     pub attributes: Vec<String>,
 }
 
-/// Dynamic metadata of Envoy that a service may read and write.
+/// Envoy dynamic metadata that an external processor may read and write.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ExtProcMetadata {
-    /// Namespaces of metadata that are sent to the service, such as `envoy.filters.http.jwt_authn`.
+    /// Metadata namespaces that are sent to the service, such as `envoy.filters.http.jwt_authn`.
     pub accessible_namespaces: Vec<String>,
-    /// Namespaces of metadata that the service may write. Those of Envoy's own HTTP filters aren't allowed.
+    /// Metadata namespaces that the service may write to. The namespaces of Envoy's own HTTP filters are not allowed.
     #[schemars(length(max = 8), extend("x-kubernetes-validations" = [
         rule(
             "self.all(f, !f.startsWith('envoy.filters.http'))",

@@ -1,4 +1,4 @@
-//! The EnvoyExtensionPolicy kind: code of others in the path of requests.
+//! The EnvoyExtensionPolicy kind: custom code in the request path.
 
 pub mod ext_proc;
 pub mod wasm;
@@ -21,7 +21,8 @@ use schemars::JsonSchema;
 use serde_json::Value;
 use wasm::Wasm;
 
-/// Runs code of yours, in Envoy or beside it, on the requests and responses of a Gateway, a listener or a route.
+/// Runs your own code, inside Envoy or as an external service, on the requests and responses of a Gateway, listener or
+/// route.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct EnvoyExtensionPolicy {
@@ -29,13 +30,13 @@ pub struct EnvoyExtensionPolicy {
     #[serde(default)]
     #[schemars(!default)]
     pub metadata: ObjectMeta,
-    /// What the policy is attached to and what it runs.
+    /// The policy's targets and extensions.
     pub spec: EnvoyExtensionPolicySpec,
-    /// What became of the policy, for each Gateway it concerns.
+    /// Status of the policy for each Gateway it affects.
     pub status: Option<PolicyStatus>,
 }
 
-/// What an EnvoyExtensionPolicy is attached to and what it runs.
+/// The targets and extensions of an EnvoyExtensionPolicy.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = target_rules(
@@ -46,26 +47,26 @@ pub struct EnvoyExtensionPolicy {
 pub struct EnvoyExtensionPolicySpec {
     /// The object the policy is attached to. Deprecated: use `targetRefs`.
     pub target_ref: Option<LocalPolicyTargetReferenceWithSectionName>,
-    /// Objects in the policy's namespace that it is attached to: Gateways, ListenerSets or routes. The policy closest
-    /// to a request counts: one on a rule before one on its route, that before one on a listener or Gateway.
+    /// Gateways, ListenerSets or routes in the policy's namespace to attach it to. The most specific policy takes
+    /// precedence: rule over route, and route over listener or Gateway.
     pub target_refs: Vec<LocalPolicyTargetReferenceWithSectionName>,
-    /// Attaches the policy to all objects of a kind that have certain labels.
+    /// Attaches the policy to all objects of a kind that match a label selector.
     pub target_selectors: Vec<TargetSelector>,
-    /// Merges this policy of a route with the closest one above it, on a listener or Gateway. When absent, the one
-    /// above doesn't count for the route. `JSONMerge` and `StrategicMerge` both replace lists as a whole.
+    /// Merges this route-level policy with the nearest parent policy, on a listener or Gateway. When absent, the parent
+    /// policy does not apply to the route. `JSONMerge` and `StrategicMerge` both replace whole lists.
     #[schemars(with = "String", extend("x-kubernetes-validations" = [MERGED_NOT_REPLACED]))]
     pub merge_type: Option<MergeType>,
     /// WebAssembly modules that requests and responses go through, in this order.
     #[schemars(length(max = 16))]
     pub wasm: Vec<Wasm>,
-    /// Services that read and change requests and responses, in this order.
+    /// External services that inspect and modify requests and responses, called in this order.
     #[schemars(length(max = 16))]
     pub ext_proc: Vec<ExtProc>,
     /// Lua scripts that requests and responses go through, in this order.
     #[schemars(length(max = 16))]
     pub lua: Vec<Lua>,
-    /// Filters of shared libraries that requests and responses go through, in this order. The EnvoyProxy has to name
-    /// the libraries in `dynamicModules`.
+    /// HTTP filters from shared libraries, run on requests and responses in this order. The libraries must be listed in
+    /// the EnvoyProxy's `dynamicModules`.
     #[schemars(length(max = 16))]
     pub dynamic_module: Vec<DynamicModule>,
 }
@@ -75,12 +76,13 @@ pub struct EnvoyExtensionPolicySpec {
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [INLINE_OR_VALUE_REF]))]
 pub struct Lua {
-    /// Where the script is: `Inline` (the default) in `inline`, `ValueRef` in the ConfigMap that `valueRef` names.
+    /// Source of the script: `Inline` (the default) reads it from `inline`, `ValueRef` from the ConfigMap in
+    /// `valueRef`.
     #[schemars(!default, !skip_serializing_if, extend("default" = "Inline"))]
     pub r#type: Option<LuaValueType>,
     /// The script itself.
     pub inline: Option<String>,
-    /// ConfigMap in the policy's namespace with the script in its entry `lua`.
+    /// ConfigMap in the policy's namespace that holds the script under the key `lua`.
     #[schemars(extend("x-kubernetes-validations" = [
         rule(
             "self.kind == 'ConfigMap' && (self.group == 'v1' || self.group == '')",
@@ -94,7 +96,7 @@ pub struct Lua {
 }
 
 string_enum! {
-    /// Whether a script is given here or in a ConfigMap.
+    /// Whether a script is inline or in a ConfigMap.
     pub closed enum LuaValueType {
         Inline = "Inline",
         ValueRef = "ValueRef",

@@ -13,24 +13,23 @@ use serde_json::Value;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 pub struct Wasm {
-    /// Name of the module, as it knows itself and as Envoy's log has it. When absent, one is made.
+    /// Name of the module, visible to the module itself and in Envoy's log. Generated when absent.
     pub name: Option<String>,
-    /// Which of the contexts that the module registers is used: its `root_id`. The one without a name when absent.
+    /// Selects one of the root contexts that the module registers, by its `root_id`. The unnamed one when absent.
     #[serde(rename = "rootID")]
     pub root_id: Option<String>,
-    /// Where the module is.
+    /// Where the module is fetched from.
     pub code: WasmCodeSource,
-    /// Configuration that the module gets as JSON text.
+    /// Configuration passed to the module as JSON text.
     pub config: Option<Value>,
-    /// Lets requests pass without the module when it can't be loaded or crashes. False when absent: clients get an
-    /// error.
+    /// Lets requests bypass the module when it fails to load or crashes. False when absent: clients get an error.
     #[schemars(extend("default" = false))]
     pub fail_open: Option<bool>,
     /// Environment variables that the module can read. None when absent.
     pub env: Option<WasmEnv>,
 }
 
-/// Where a module is: at a URL or in an image.
+/// Source of a module: a URL or an OCI image.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -40,13 +39,13 @@ pub struct Wasm {
 pub struct WasmCodeSource {
     /// `HTTP` for a file at a URL, described in `http`; `Image` for an OCI image, described in `image`.
     pub r#type: WasmCodeSourceType,
-    /// The file with the module.
+    /// The module's file, for type `HTTP`.
     pub http: Option<HttpWasmCodeSource>,
-    /// The OCI image with the module.
+    /// The module's OCI image, for type `Image`.
     pub image: Option<ImageWasmCodeSource>,
-    /// When code that is there already is fetched again: `IfNotPresent` never, `Always` when the policy changes. When
-    /// absent, `Always` for images with the tag `latest`, and `IfNotPresent` for all else. Without effect when there is
-    /// a `sha256`.
+    /// When a cached module is fetched again: never with `IfNotPresent`, on each change of the policy with `Always`.
+    /// When absent, `Always` for images tagged `latest` and `IfNotPresent` otherwise. Has no effect when `sha256` is
+    /// set.
     pub pull_policy: Option<ImagePullPolicy>,
 }
 
@@ -67,9 +66,9 @@ pub struct HttpWasmCodeSource {
         pattern = r"^((https?:)(\/\/\/?)([\w]*(?::[\w]*)?@)?([\d\w\.-]+)(?::(\d+))?)?([\/\\\w\.()-]*)?(?:([?][^#]*)?(#.*)?)*"
     ))]
     pub url: String,
-    /// SHA-256 that the file must have, as 64 hexadecimal digits. When absent, whatever is there is run.
+    /// Expected SHA-256 checksum of the file, as 64 hexadecimal digits. When absent, the file is run unverified.
     pub sha256: Option<String>,
-    /// How the certificate of the server is checked. When absent, it has to come from a public authority.
+    /// How the server's certificate is validated. When absent, it must be signed by a public CA.
     pub tls: Option<WasmCodeSourceTlsConfig>,
 }
 
@@ -79,27 +78,27 @@ pub struct HttpWasmCodeSource {
 pub struct ImageWasmCodeSource {
     /// Name of the image, such as `registry.example.com/filter:v1`.
     pub url: String,
-    /// Digest that the image must have, as 64 hexadecimal digits. When absent, whatever is there is run.
+    /// Expected digest of the image, as 64 hexadecimal digits. When absent, the image is run unverified.
     pub sha256: Option<String>,
-    /// Secret with the login at the registry. When absent, there is none.
+    /// Secret with the registry credentials. When absent, the image is pulled anonymously.
     #[schemars(extend("x-kubernetes-validations" = [
         rule("self.kind == 'Secret'", "only a Secret can be referred to"),
     ]))]
     pub pull_secret_ref: Option<SecretObjectReference>,
-    /// How the certificate of the registry is checked. When absent, it has to come from a public authority.
+    /// How the registry's certificate is validated. When absent, it must be signed by a public CA.
     pub tls: Option<WasmCodeSourceTlsConfig>,
 }
 
-/// How the certificate of a server with code is checked.
+/// Certificate validation for the server that hosts a module.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct WasmCodeSourceTlsConfig {
-    /// Secret or ConfigMap with the certificates of the authorities to trust.
+    /// Secret or ConfigMap with the CA certificates to trust.
     pub ca_certificate_ref: SecretObjectReference,
 }
 
 string_enum! {
-    /// When code that is there already is fetched again.
+    /// When a cached module is fetched again.
     pub closed enum ImagePullPolicy {
         IfNotPresent = "IfNotPresent",
         Always = "Always",
@@ -110,6 +109,6 @@ string_enum! {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct WasmEnv {
-    /// Names of variables of the Envoy process that the module can read, too.
+    /// Names of the Envoy process's environment variables to expose to the module.
     pub host_keys: Vec<String>,
 }

@@ -1,4 +1,4 @@
-//! What an EnvoyGateway configuration means where it says nothing, and the questions asked of it.
+//! Defaults and accessors for the EnvoyGateway configuration.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use crate::api::envoy_gateway::{
 };
 use crate::api::kubernetes::label_selector::LabelSelector;
 
-/// The `controllerName` of GatewayClasses that are ours, unless configured otherwise.
+/// The default `controllerName` of the GatewayClasses that the agent manages.
 pub const CONTROLLER_NAME: &str = "gateway.envoyproxy.io/gatewayclass-controller";
 /// Host the admin endpoint listens on.
 pub const ADMIN_HOST: &str = "127.0.0.1";
@@ -33,7 +33,7 @@ pub const SHUTDOWN_MANAGER_IMAGE: &str = "docker.io/envoyproxy/gateway-dev:lates
 pub const RATE_LIMIT_IMAGE: &str = "docker.io/envoyproxy/ratelimit:17b1956c";
 
 impl EnvoyGateway {
-    /// The configuration with everything filled in that Envoy Gateway fills in when it starts.
+    /// The configuration with the defaults that Envoy Gateway applies at startup.
     #[must_use]
     pub fn with_defaults(mut self) -> Self {
         let provider = self.provider.get_or_insert_with(|| EnvoyGatewayProvider {
@@ -61,33 +61,33 @@ impl EnvoyGateway {
         self
     }
 
-    /// The `controllerName` of classes that are ours.
+    /// The `controllerName` of the GatewayClasses that the agent manages.
     #[must_use]
     pub fn controller_name(&self) -> &str {
         self.gateway.as_ref().and_then(|gateway| gateway.controller_name.as_deref()).unwrap_or(CONTROLLER_NAME)
     }
 
-    /// What is said of Kubernetes.
+    /// The Kubernetes provider settings.
     #[must_use]
     pub fn kubernetes(&self) -> Option<&EnvoyGatewayKubernetesProvider> {
         self.provider.as_ref()?.kubernetes.as_ref()
     }
 
-    /// The namespaces that are named to be watched; none where others are watched, too. They count only where the type
-    /// of the watch says so, as Envoy Gateway reads them.
+    /// The explicit list of watched namespaces; empty if the watch is not limited to a list. As in Envoy Gateway, the
+    /// list applies only with watch type `Namespaces`.
     #[must_use]
     pub fn watched_namespaces(&self) -> &[String] {
         self.watch("Namespaces").map_or(&[], |watch| &watch.namespaces)
     }
 
-    /// The labels that watched namespaces have, where they are chosen by labels: a selector without conditions is none.
+    /// The label selector for watched namespaces, with watch type `NamespaceSelector`. An empty selector yields `None`.
     #[must_use]
     pub fn watched_labels(&self) -> Option<&LabelSelector> {
         let selector = self.watch("NamespaceSelector")?.namespace_selector.as_ref();
         selector.filter(|it| !it.match_labels.is_empty() || !it.match_expressions.is_empty())
     }
 
-    /// What is watched, if it is chosen in this way.
+    /// The watch settings, if their type is `by`.
     fn watch(&self, by: &str) -> Option<&KubernetesWatchMode> {
         self.kubernetes()?.watch.as_ref().filter(|watch| watch.r#type.as_deref() == Some(by))
     }
@@ -99,7 +99,7 @@ impl EnvoyGateway {
             == Some(KubernetesDeployModeType::GatewayNamespace)
     }
 
-    /// Whether a flag is on: what is disabled wins over what is enabled, and that over the default.
+    /// Whether a flag is on: `disabled` takes precedence over `enabled`, and `enabled` over the default.
     #[must_use]
     pub fn runtime_flag(&self, flag: &RuntimeFlag) -> bool {
         let empty = RuntimeFlags::default();
@@ -107,7 +107,7 @@ impl EnvoyGateway {
         !disabled.contains(flag) && (enabled.contains(flag) || *flag == RuntimeFlag::EndpointSliceIndex)
     }
 
-    /// The extension servers, whichever of the two fields names them.
+    /// The extension servers, from either `extensionManagers` or `extensionManager`.
     #[must_use]
     pub fn extension_managers(&self) -> &[ExtensionManager] {
         if self.extension_managers.is_empty() { self.extension_manager.as_slice() } else { &self.extension_managers }
@@ -119,13 +119,13 @@ impl EnvoyGateway {
         self.provider.as_ref().is_none_or(EnvoyGatewayProvider::runs_on_kubernetes)
     }
 
-    /// Whether the fleets are processes of this host.
+    /// Whether the fleets run as processes on this host.
     #[must_use]
     pub fn runs_on_host(&self) -> bool {
         self.infrastructure_type() == Some(InfrastructureProviderType::Host)
     }
 
-    /// Whether somebody else runs the fleets.
+    /// Whether a remote infrastructure provider runs the fleets.
     #[must_use]
     pub fn infra_is_remote(&self) -> bool {
         self.infrastructure_type() == Some(InfrastructureProviderType::Remote)
@@ -165,7 +165,7 @@ impl EnvoyGatewayProvider {
 }
 
 impl ExtensionApiSettings {
-    /// Whether Lua in EnvoyExtensionPolicies is refused: unless enabled, by either of the two fields.
+    /// Whether Lua in EnvoyExtensionPolicies is rejected. It is, unless `enableLua` is true or `disableLua` is false.
     #[must_use]
     pub fn lua_disabled(&self) -> bool {
         !self.enable_lua && self.disable_lua.unwrap_or(true)

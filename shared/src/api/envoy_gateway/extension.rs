@@ -1,4 +1,4 @@
-//! Extension servers in the EnvoyGateway configuration: what they get called for and how they are reached.
+//! Extension servers in the EnvoyGateway configuration: their hooks and connection settings.
 
 use crate::api::backend::FqdnEndpoint;
 use crate::api::backend::IpEndpoint;
@@ -11,27 +11,27 @@ use crate::api::schema::string_enum::string_enum;
 use serde::Deserialize;
 use serde::Serialize;
 
-/// An extension server: a program of yours that changes the configuration proxies get, and handles kinds of its own.
+/// An extension server: your own service that modifies the proxies' xDS configuration and handles custom kinds.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ExtensionManager {
-    /// Name of the server in logs and metrics. Required in `extensionManagers`, where each needs another one.
+    /// Name of the server in logs and metrics. Required, and must be unique, in `extensionManagers`.
     pub name: Option<String>,
-    /// Kinds that the server handles as filters of routes.
+    /// Kinds that the server handles as route filters.
     pub resources: Vec<GroupVersionKind>,
-    /// Kinds that the server handles as policies attached to Gateways of their namespace.
+    /// Kinds that the server handles as policies attached to Gateways in the same namespace.
     pub policy_resources: Vec<GroupVersionKind>,
-    /// Kinds that the server handles as backends of routes.
+    /// Kinds that the server handles as route backends.
     pub backend_resources: Vec<GroupVersionKind>,
-    /// What the server is asked about. Required.
+    /// The hooks for which the server is called. Required.
     pub hooks: Option<ExtensionHooks>,
-    /// Where the server is. Required.
+    /// Address of the server. Required.
     pub service: Option<ExtensionService>,
-    /// What proxies get when the server fails: with `true` the configuration without its changes, with `false` the one
-    /// they have. `false` when absent.
+    /// Behavior when the server fails: with `true`, proxies get the configuration without its changes; with `false`,
+    /// they keep their current configuration. `false` when absent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fail_open: bool,
-    /// The largest message to and from the server, in bytes, such as `8M`. `4M` when absent.
+    /// Maximum size of messages to and from the server, in bytes, such as `8M`. `4M` when absent.
     pub max_message_size: Option<Quantity>,
 }
 
@@ -48,7 +48,7 @@ pub struct GroupVersionKind {
 }
 
 impl GroupVersionKind {
-    /// Its plural in a URL, as generators of definitions make it: nobody may be there who knows.
+    /// The plural resource name for URLs, derived the way CRD generators do it, since API discovery may be unavailable.
     #[must_use]
     pub fn plural(&self) -> String {
         let kind = self.kind.to_lowercase();
@@ -60,19 +60,19 @@ impl GroupVersionKind {
     }
 }
 
-/// What an extension server is asked about.
+/// The hooks for which an extension server is called.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ExtensionHooks {
-    /// Points at which it sees, and may change, what proxies are sent.
+    /// Hooks in xDS translation, where the server can inspect and modify the resources sent to proxies.
     pub xds_translator: Option<XdsTranslatorHooks>,
 }
 
-/// Where an extension server is. One of `fqdn`, `ip` and `unix` is needed.
+/// Address of an extension server. One of `fqdn`, `ip` and `unix` is required.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ExtensionService {
-    /// Isn't used for extension servers.
+    /// Not used for extension servers.
     pub hostname: Option<String>,
     /// Domain name and port of the server.
     pub fqdn: Option<FqdnEndpoint>,
@@ -80,33 +80,33 @@ pub struct ExtensionService {
     pub ip: Option<IpEndpoint>,
     /// Path of the server's Unix socket.
     pub unix: Option<UnixSocket>,
-    /// Isn't used for extension servers.
+    /// Not used for extension servers.
     pub zone: Option<String>,
     /// Deprecated: use `fqdn` or `ip`. Name or address of the server.
     pub host: Option<String>,
     /// Deprecated: use `fqdn` or `ip`. Port of `host`; 80 when absent.
     pub port: Option<i32>,
-    /// Certificates for an encrypted connection. Plain text when absent.
+    /// TLS certificates for the connection. Plaintext when absent.
     pub tls: Option<ExtensionTls>,
-    /// How often and how soon a failed call is tried again.
+    /// Retry settings for failed calls.
     pub retry: Option<ExtensionServiceRetry>,
 }
 
-/// Points at which an extension server takes part in making the configuration of proxies.
+/// The points in xDS translation at which an extension server is called.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct XdsTranslatorHooks {
-    /// Has no effect: nothing is asked before it is made.
+    /// Has no effect: the server is never called before a resource is generated.
     pub pre: Vec<XdsTranslatorHook>,
-    /// Parts that the server gets, and may change, when they are made: each `VirtualHost`, `Route`, `HTTPListener`,
+    /// Generated resources that the server receives and may modify: each `VirtualHost`, `Route`, `HTTPListener`,
     /// `Cluster` or `Endpoints`, or all at once (`Translation`).
     pub post: Vec<XdsTranslatorHook>,
-    /// What the server gets for `Translation`.
+    /// Which resources are sent to the server in the `Translation` hook.
     pub translation: Option<TranslationConfig>,
 }
 
 string_enum! {
-    /// What an extension server gets to see.
+    /// A hook, named after the resources that the extension server receives.
     pub closed enum XdsTranslatorHook {
         VirtualHost = "VirtualHost",
         Route = "Route",
@@ -121,42 +121,42 @@ string_enum! {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ExtensionTls {
-    /// Secret with the authority that signs the server's certificate, as `tls.crt`.
+    /// Secret with the CA certificate that signs the server's certificate, under `tls.crt`.
     pub certificate_ref: SecretObjectReference,
-    /// Secret with the certificate and key that the agent shows the server, as `tls.crt` and `tls.key`. It shows none
-    /// when absent.
+    /// Secret with the client certificate and key that the agent presents to the server, under `tls.crt` and `tls.key`.
+    /// No client certificate when absent.
     pub client_certificate_ref: Option<SecretObjectReference>,
 }
 
-/// How failed calls of an extension server are tried again.
+/// Retry settings for failed calls to an extension server.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ExtensionServiceRetry {
-    /// How many times a call is tried at most. 4 when absent.
+    /// Maximum number of attempts per call. 4 when absent.
     pub max_attempts: Option<i64>,
-    /// Pause before the second try. `100ms` when absent.
+    /// Backoff before the first retry. `100ms` when absent.
     pub initial_backoff: Option<Duration>,
-    /// Longest pause between tries. `1s` when absent.
+    /// Maximum backoff between attempts. `1s` when absent.
     pub max_backoff: Option<Duration>,
-    /// By how much each pause is longer than the one before. Twice when absent.
+    /// Factor by which the backoff grows with each retry. It doubles when absent.
     pub backoff_multiplier: Option<Fraction>,
-    /// Names of the gRPC statuses after which a call is tried again. `UNAVAILABLE` alone when absent. In the file this
-    /// field begins with a capital: `RetryableStatusCodes`.
+    /// Names of the gRPC status codes that trigger a retry. Only `UNAVAILABLE` when absent. In the file this field is
+    /// capitalized: `RetryableStatusCodes`.
     #[serde(rename = "RetryableStatusCodes")]
     pub retryable_status_codes: Vec<String>,
 }
 
-/// What an extension server gets for the hook `Translation`.
+/// Which resources are sent to an extension server in the `Translation` hook.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TranslationConfig {
-    /// Whether it gets listeners.
+    /// Whether listeners are sent.
     pub listener: Option<ListenerTranslationConfig>,
-    /// Whether it gets routes.
+    /// Whether routes are sent.
     pub route: Option<RouteTranslationConfig>,
-    /// Whether it gets clusters.
+    /// Whether clusters are sent.
     pub cluster: Option<ClusterTranslationConfig>,
-    /// Whether it gets secrets.
+    /// Whether secrets are sent.
     pub secret: Option<SecretTranslationConfig>,
 }
 
@@ -188,7 +188,7 @@ pub struct ClusterTranslationConfig {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SecretTranslationConfig {
-    /// `false` sends no secrets, which are private keys. `true` when absent.
+    /// `false` sends no secrets, which contain private keys. `true` when absent.
     pub include_all: Option<bool>,
 }
 

@@ -1,4 +1,4 @@
-//! Levels of log messages.
+//! Log levels.
 
 use crate::api::schema::string_enum::string_enum;
 

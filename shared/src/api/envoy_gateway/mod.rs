@@ -25,32 +25,34 @@ use telemetry::EnvoyGatewayTraces;
 pub struct EnvoyGateway {
     /// Which GatewayClasses the agent serves.
     pub gateway: Option<EnvoyGatewayController>,
-    /// Where objects come from and where proxies run. A Kubernetes cluster for both when absent.
+    /// Where objects are read from and where proxies run. A Kubernetes cluster for both when absent.
     pub provider: Option<EnvoyGatewayProvider>,
-    /// How much the agent logs, and in which form.
+    /// The agent's log levels and log format.
     pub logging: Option<EnvoyGatewayLogging>,
     /// The agent's admin interface: health, readiness, metrics and log level.
     pub admin: Option<EnvoyGatewayAdmin>,
-    /// Metrics and traces of the agent itself. Those of proxies are set in an EnvoyProxy.
+    /// Metrics and traces of the agent itself. Proxy telemetry is configured in an EnvoyProxy.
     pub telemetry: Option<EnvoyGatewayTelemetry>,
-    /// Limits of the server that proxies get their configuration from.
+    /// Limits of the xDS server, which serves configuration to proxies.
     pub xds_server: Option<XdsServer>,
-    /// Has no effect yet. The service that counts requests for global rate limits. Local limits need none.
+    /// The service that counts requests for global rate limits. Local rate limits don't need it.
     pub rate_limit: Option<EnvoyGatewayRateLimit>,
-    /// An extension server; whoever runs it decides what the proxies do. Excludes `extensionManagers`.
+    /// An extension server, which has full control over the proxies' configuration. Can't be combined with
+    /// `extensionManagers`.
     pub extension_manager: Option<ExtensionManager>,
-    /// Extension servers, each of which gets what the one before it made. Excludes `extensionManager`.
+    /// A chain of extension servers, each receiving the output of the previous one. Can't be combined with
+    /// `extensionManager`.
     pub extension_managers: Vec<ExtensionManager>,
-    /// Features that have to be allowed, since they give everybody who writes routes and policies more power over the
+    /// Features that must be enabled explicitly, because they give authors of routes and policies more control over the
     /// proxies.
     pub extension_apis: Option<ExtensionApiSettings>,
-    /// Has no effect yet. Which experimental kinds of the Gateway API are served.
+    /// Has no effect yet. Which experimental Gateway API kinds are served.
     #[serde(rename = "gatewayAPI")]
     pub gateway_api: Option<GatewayApiSettings>,
-    /// Switches for changes that could disturb running proxies.
+    /// Feature flags for changes that could disrupt running proxies.
     pub runtime_flags: Option<RuntimeFlags>,
-    /// Settings for all proxies, written as `spec` of an EnvoyProxy. An EnvoyProxy that a GatewayClass or Gateway names
-    /// takes their place, or is merged with them, as its `mergeType` says.
+    /// Default settings for all proxies, in the format of an EnvoyProxy's `spec`. An EnvoyProxy referenced by a
+    /// GatewayClass or Gateway replaces them or is merged with them, depending on its `mergeType`.
     pub envoy_proxy: Option<EnvoyProxySpec>,
 }
 
@@ -59,7 +61,7 @@ pub struct EnvoyGateway {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct EnvoyGatewayController {
     /// The agent serves GatewayClasses with this `controllerName`. `gateway.envoyproxy.io/gatewayclass-controller` when
-    /// absent. Two agents of one cluster need different ones.
+    /// absent. Agents in the same cluster need different names.
     pub controller_name: Option<String>,
 }
 
@@ -67,11 +69,11 @@ pub struct EnvoyGatewayController {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct EnvoyGatewayLogging {
-    /// Log level of each part of the agent (`provider`, `gateway-api`, `xds`, `xds-server`, `xds-translator`,
-    /// `infrastructure`), and of all others as `default`: `trace`, `debug`, `info`, `warn`, `error` or `off`. `info`
-    /// when absent.
+    /// Log level per component of the agent (`provider`, `gateway-api`, `xds`, `xds-server`, `xds-translator`,
+    /// `infrastructure`), with `default` for the rest: `trace`, `debug`, `info`, `warn`, `error` or `off`. `info` when
+    /// absent.
     pub level: BTreeMap<String, LogLevel>,
-    /// Form of the lines: `Text` or `JSON`. `Text` when absent. A change counts from the next start.
+    /// Log format: `Text` or `JSON`. `Text` when absent. A change takes effect at the next restart.
     pub encoder: Option<EnvoyGatewayLogEncoder>,
 }
 
@@ -79,12 +81,12 @@ pub struct EnvoyGatewayLogging {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct EnvoyGatewayAdmin {
-    /// Where it listens. Whoever reaches it can change the log level.
+    /// Listen address. Anyone who can reach it can change the log level.
     pub address: Option<EnvoyGatewayAdminAddress>,
-    /// Has no effect: `kubectl gateway translate` shows what is made of objects.
+    /// Has no effect: use `kubectl gateway translate` to see the configuration generated from objects.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub enable_dump_config: bool,
-    /// Has no effect: there is nothing of that kind in this agent.
+    /// Has no effect: this agent has no pprof endpoint.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub enable_pprof: bool,
 }
@@ -99,30 +101,30 @@ pub struct EnvoyGatewayTelemetry {
     pub traces: Option<EnvoyGatewayTraces>,
 }
 
-/// Limits of the server that proxies get their configuration from.
+/// Limits of the xDS server, which serves configuration to proxies.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct XdsServer {
-    /// How long a proxy stays connected before it is asked to connect again, so that proxies spread over all replicas.
-    /// About 11 hours when absent; each connection lasts up to a tenth longer or shorter.
+    /// How long a proxy stays connected before it must reconnect, which spreads proxies across all replicas. About 11
+    /// hours when absent, with up to 10% jitter either way per connection.
     pub max_connection_age: Option<Duration>,
-    /// How much longer a connection may last that is just being used. `2m` when absent.
+    /// Grace period after the maximum age for a connection that is still in use. `2m` when absent.
     pub max_connection_age_grace: Option<Duration>,
-    /// The largest message a proxy may send, in bytes, such as `64Mi`. `32Mi` when absent. Proxies with very many
-    /// routes and backends may need more to connect again.
+    /// Maximum size of a message from a proxy, in bytes, such as `64Mi`. `32Mi` when absent. Proxies with very many
+    /// routes and backends may need a higher limit to reconnect.
     pub max_receive_message_size: Option<Quantity>,
 }
 
-/// Features beyond the Gateway API that have to be allowed.
+/// Features beyond the Gateway API that must be enabled explicitly.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ExtensionApiSettings {
-    /// Allows EnvoyPatchPolicies. Whoever may write one decides what the proxies do, for others' routes too. `false`
-    /// when absent.
+    /// Enables EnvoyPatchPolicies. Anyone who can write one has full control over the proxies, including other users'
+    /// routes. `false` when absent.
     #[serde(default)]
     pub enable_envoy_patch_policy: bool,
-    /// Allows Backends, by which routes lead to any address the proxies reach, inside the cluster and outside. `false`
-    /// when absent.
+    /// Enables Backends, which let routes target any address the proxies can reach, inside or outside the cluster.
+    /// `false` when absent.
     #[serde(default)]
     pub enable_backend: bool,
     /// Deprecated: use `enableLua`. `false` allows Lua.
@@ -130,8 +132,8 @@ pub struct ExtensionApiSettings {
     /// Allows Lua in EnvoyExtensionPolicies, which runs in the proxies. `false` when absent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub enable_lua: bool,
-    /// Allows Secrets of type `gateway.envoyproxy.io/sds`, which name a server that proxies get certificates from.
-    /// `false` when absent.
+    /// Allows Secrets of type `gateway.envoyproxy.io/sds`, which point to an SDS server that proxies fetch certificates
+    /// from. `false` when absent.
     #[serde(rename = "enableSDSSecretRef", default)]
     pub enable_sds_secret_ref: bool,
 }
@@ -144,20 +146,19 @@ pub struct GatewayApiSettings {
     pub enabled: Vec<String>,
 }
 
-/// Switches for changes that could disturb running proxies. Later versions may do without them.
+/// Feature flags for changes that could disrupt running proxies. Later versions may remove them.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RuntimeFlags {
-    /// Flags that are switched on: `XDSNameSchemeV2` names listeners by protocol and port; `PerResourceSystemCASecret`
-    /// gives each object that trusts the system's authorities a secret of its own, as older versions did. Both are off
-    /// when absent.
+    /// Flags to turn on: `XDSNameSchemeV2` names listeners by protocol and port; `PerResourceSystemCASecret` generates
+    /// a separate secret for each object that trusts the system CAs, as older versions did. Both are off when absent.
     pub enabled: Vec<RuntimeFlag>,
-    /// Flags that are switched off, even if `enabled` names them. `EndpointSliceIndex` has no effect in this agent.
+    /// Flags to turn off; takes precedence over `enabled`. `EndpointSliceIndex` has no effect in this agent.
     pub disabled: Vec<RuntimeFlag>,
 }
 
 string_enum! {
-    /// A switch for a change that could disturb running proxies.
+    /// A feature flag for a change that could disrupt running proxies.
     pub open enum RuntimeFlag {
         XdsNameSchemeV2 = "XDSNameSchemeV2",
         EndpointSliceIndex = "EndpointSliceIndex",
@@ -166,7 +167,7 @@ string_enum! {
 }
 
 string_enum! {
-    /// Form of the agent's log.
+    /// The agent's log format.
     pub closed enum EnvoyGatewayLogEncoder {
         Text = "Text",
         Json = "JSON",
@@ -179,6 +180,6 @@ string_enum! {
 pub struct EnvoyGatewayAdminAddress {
     /// Port it listens on. 19000 when absent.
     pub port: Option<i64>,
-    /// IP address it listens on. `127.0.0.1` when absent, which only the same pod or host reaches.
+    /// IP address to listen on. `127.0.0.1` when absent, which is reachable only from the same pod or host.
     pub host: Option<String>,
 }

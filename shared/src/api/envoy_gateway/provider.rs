@@ -1,4 +1,4 @@
-//! Where the EnvoyGateway configuration says objects come from and infrastructure goes to.
+//! Providers in the EnvoyGateway configuration: where objects are read from and where proxies run.
 
 use crate::api::duration::Duration;
 use crate::api::envoy_gateway::extension::ExtensionService;
@@ -12,58 +12,60 @@ use crate::api::schema::string_enum::string_enum;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 pub struct EnvoyGatewayProvider {
-    /// `Kubernetes` reads objects from a cluster and runs proxies there, `Custom` does as `custom` says, such as on one
-    /// machine without a cluster.
+    /// `Kubernetes` reads objects from a cluster and runs proxies there. `Custom` uses the providers in `custom`, for
+    /// example to run on a single machine without a cluster.
     pub r#type: ProviderType,
     /// Settings for type `Kubernetes`.
     pub kubernetes: Option<EnvoyGatewayKubernetesProvider>,
-    /// Settings for type `Custom`, which needs them.
+    /// Settings for type `Custom`. Required with that type.
     pub custom: Option<EnvoyGatewayCustomProvider>,
 }
 
 string_enum! {
-    /// Whether the agent works in a cluster.
+    /// Whether the agent runs in a cluster.
     pub closed enum ProviderType {
         Kubernetes = "Kubernetes",
         Custom = "Custom",
     }
 }
 
-/// How the agent works in a cluster.
+/// Settings for an agent that runs in a cluster.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct EnvoyGatewayKubernetesProvider {
     /// The Deployment of the global rate limit service.
     pub rate_limit_deployment: Option<KubernetesDeploymentSpec>,
-    /// Adds and removes pods of the global rate limit service by load.
+    /// HorizontalPodAutoscaler for the global rate limit service.
     pub rate_limit_hpa: Option<KubernetesHorizontalPodAutoscalerSpec>,
-    /// How many pods of the global rate limit service may be away while nodes are emptied.
+    /// PodDisruptionBudget for the global rate limit service: how many of its pods may be unavailable during node
+    /// drains.
     #[serde(rename = "rateLimitPDB")]
     pub rate_limit_pdb: Option<KubernetesPodDisruptionBudgetSpec>,
-    /// In which namespace proxies run.
+    /// Which namespace proxies run in.
     pub deploy: Option<KubernetesDeployMode>,
-    /// The container beside each proxy that sees to its connections before it ends.
+    /// The sidecar that drains each proxy's connections before it exits.
     pub shutdown_manager: Option<ShutdownManager>,
-    /// The webhook by which proxies learn their zone.
+    /// The webhook that provides proxies with their zone.
     pub proxy_topology_injector: Option<EnvoyGatewayTopologyInjector>,
     /// Which namespaces the agent serves. All when absent.
     pub watch: Option<KubernetesWatchMode>,
-    /// How several replicas of the agent agree on the one that writes statuses and makes proxies. All of them serve
-    /// proxies.
+    /// Leader election among the agent's replicas. The leader writes statuses and deploys proxies; all replicas serve
+    /// configuration to proxies.
     pub leader_election: Option<LeaderElection>,
-    /// Has no effect: the agent's requests to the API server aren't limited.
+    /// Has no effect: the agent doesn't rate limit its requests to the API server.
     pub client: Option<KubernetesClient>,
-    /// Has no effect: what changes is seen at once, and nothing has to be listed again.
+    /// Has no effect: the agent sees changes immediately and needs no periodic resync.
     pub cache_sync_period: Option<Duration>,
 }
 
-/// How the agent works without a cluster.
+/// Settings for an agent that runs without a cluster.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 pub struct EnvoyGatewayCustomProvider {
     /// Where objects come from.
     pub resource: EnvoyGatewayResourceProvider,
-    /// Who runs the proxies. When absent, you do: they get their configuration from the agent at 127.0.0.1:18000.
+    /// How proxies are run. When absent, you run them yourself, and they get their configuration from the agent at
+    /// 127.0.0.1:18000.
     pub infrastructure: Option<EnvoyGatewayInfrastructureProvider>,
 }
 
@@ -71,9 +73,9 @@ pub struct EnvoyGatewayCustomProvider {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 pub struct EnvoyGatewayResourceProvider {
-    /// `File` reads them from files. The agent doesn't start with `Kubernetes` yet.
+    /// `File` reads objects from files. `Kubernetes` is not supported yet: the agent fails to start with it.
     pub r#type: ResourceProviderType,
-    /// The files of type `File`, which needs them.
+    /// Settings for type `File`. Required with that type.
     pub file: Option<EnvoyGatewayFileResourceProvider>,
     /// Has no effect yet. Settings for type `Kubernetes`.
     pub kubernetes: Option<EnvoyGatewayKubernetesCustomProvider>,
@@ -87,28 +89,29 @@ string_enum! {
     }
 }
 
-/// In which namespace proxies run.
+/// Which namespace proxies run in.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct KubernetesDeployMode {
-    /// `ControllerNamespace` runs all proxies in the agent's namespace, `GatewayNamespace` those of each Gateway in the
-    /// Gateway's. `ControllerNamespace` when absent. A change makes new proxies, with other addresses.
+    /// `ControllerNamespace` runs all proxies in the agent's namespace; `GatewayNamespace` runs each Gateway's proxies
+    /// in that Gateway's namespace. `ControllerNamespace` when absent. Changing it creates new proxies with new
+    /// addresses.
     pub r#type: Option<KubernetesDeployModeType>,
 }
 
-/// The container beside each proxy that sees to its connections before it ends.
+/// The sidecar that drains each proxy's connections before it exits.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ShutdownManager {
-    /// Image of the container. The agent's own when absent.
+    /// Image of the container. The agent's own image when absent.
     pub image: Option<String>,
 }
 
-/// The webhook by which proxies learn their zone.
+/// The webhook that provides proxies with their zone.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct EnvoyGatewayTopologyInjector {
-    /// `true` leaves proxies without their zone, so that they can't prefer endpoints nearby. `false` when absent.
+    /// `true` disables the webhook, so proxies have no zone and can't prefer nearby endpoints. `false` when absent.
     pub disabled: Option<bool>,
 }
 
@@ -116,29 +119,29 @@ pub struct EnvoyGatewayTopologyInjector {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct KubernetesWatchMode {
-    /// `Namespaces` serves those in `namespaces`, `NamespaceSelector` those that `namespaceSelector` finds. All when
-    /// absent, whatever the other fields say.
+    /// `Namespaces` serves the namespaces listed in `namespaces`; `NamespaceSelector` serves those matching
+    /// `namespaceSelector`. When absent, all namespaces are served and the other fields are ignored.
     pub r#type: Option<String>,
     /// Names of the namespaces. Only for type `Namespaces`.
     pub namespaces: Vec<String>,
-    /// Labels of the namespaces, which are served as soon as they have them. Only for type `NamespaceSelector`.
+    /// Label selector for namespaces. A namespace is served as soon as it matches. Only for type `NamespaceSelector`.
     pub namespace_selector: Option<LabelSelector>,
 }
 
-/// How several replicas agree on one that writes.
+/// Leader election, which picks the one replica that writes.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct LeaderElection {
-    /// How long the others wait for a leader that is silent before one takes its place. `15s` when absent. Has to be
-    /// longer than `renewDeadline`.
+    /// How long other replicas wait before taking over from a leader that has stopped renewing its lease. `15s` when
+    /// absent. Must be longer than `renewDeadline`.
     pub lease_duration: Option<Duration>,
-    /// How long a leader tries to stay one before it gives up. `10s` when absent. Has to be longer than 1.2 times
-    /// `retryPeriod`.
+    /// How long the leader tries to renew its lease before stepping down. `10s` when absent. Must be longer than 1.2
+    /// times `retryPeriod`.
     pub renew_deadline: Option<Duration>,
-    /// Pause between tries. `2s` when absent.
+    /// Interval between attempts. `2s` when absent.
     pub retry_period: Option<Duration>,
-    /// `true` lets every replica write. Only for a single one: several would undo each other's work. `false` when
-    /// absent.
+    /// `true` disables leader election, so every replica writes. Use it only with a single replica: several would
+    /// overwrite each other's changes. `false` when absent.
     pub disable: Option<bool>,
 }
 
@@ -146,15 +149,16 @@ pub struct LeaderElection {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct KubernetesClient {
-    /// Has no effect: the agent's requests to the API server aren't limited.
+    /// Has no effect: the agent doesn't rate limit its requests to the API server.
     pub rate_limit: Option<KubernetesClientRateLimit>,
 }
 
-/// Who runs the proxies.
+/// How proxies are run.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 pub struct EnvoyGatewayInfrastructureProvider {
-    /// `Host` runs them as processes beside the agent. The agent doesn't start with `Remote` yet.
+    /// `Host` runs proxies as processes on the agent's host. `Remote` is not supported yet: the agent fails to start
+    /// with it.
     pub r#type: InfrastructureProviderType,
     /// Settings for type `Host`.
     pub host: Option<EnvoyGatewayHostInfrastructureProvider>,
@@ -163,19 +167,19 @@ pub struct EnvoyGatewayInfrastructureProvider {
 }
 
 string_enum! {
-    /// Whether proxies run beside the agent or elsewhere.
+    /// Whether proxies run on the agent's host or elsewhere.
     pub closed enum InfrastructureProviderType {
         Host = "Host",
         Remote = "Remote",
     }
 }
 
-/// Files with objects.
+/// The files that objects are read from.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct EnvoyGatewayFileResourceProvider {
-    /// Files and folders. In a folder all files ending in `.yaml`, `.yml` or `.json` count, not those in folders below
-    /// it. At least one is needed. Relative paths begin at the folder the agent was started in.
+    /// Files and directories; at least one is required. In a directory, all `.yaml`, `.yml` and `.json` files are read,
+    /// but subdirectories are not. Relative paths are resolved against the agent's working directory.
     pub paths: Vec<String>,
 }
 
@@ -185,51 +189,51 @@ pub struct EnvoyGatewayFileResourceProvider {
 pub struct EnvoyGatewayKubernetesCustomProvider {
     /// Which namespaces are served. All when absent.
     pub watch: Option<KubernetesWatchMode>,
-    /// How several replicas agree on one that writes.
+    /// Leader election, which picks the one replica that writes.
     pub leader_election: Option<LeaderElection>,
     /// The connection to the API server.
     pub client: Option<KubernetesClient>,
-    /// How often everything is listed again.
+    /// Interval between full resyncs.
     pub cache_sync_period: Option<Duration>,
 }
 
 string_enum! {
-    /// In whose namespace proxies run.
+    /// Which namespace proxies run in.
     pub closed enum KubernetesDeployModeType {
         ControllerNamespace = "ControllerNamespace",
         GatewayNamespace = "GatewayNamespace",
     }
 }
 
-/// How many requests the API server gets at most.
+/// Rate limit for requests to the API server.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct KubernetesClientRateLimit {
-    /// Requests a second.
+    /// Requests per second.
     pub qps: Option<i32>,
-    /// Requests at once after a pause.
+    /// Maximum burst of requests.
     pub burst: Option<i32>,
 }
 
-/// Folders for proxies that run beside the agent.
+/// Directories for proxies that run on the agent's host.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct EnvoyGatewayHostInfrastructureProvider {
-    /// Has no effect: this agent needs no folder for configuration.
+    /// Has no effect: this agent needs no configuration directory.
     pub config_home: Option<String>,
-    /// Has no effect: the Envoy that runs is named by `--envoy-binary` or found on `PATH`.
+    /// Has no effect: the Envoy binary is set with `--envoy-binary` or found on `PATH`.
     pub data_home: Option<String>,
-    /// Folder for all files of running proxies. `~/.local/state/envoy-gateway` when absent. Each agent needs one of its
+    /// Directory for all files of running proxies. `~/.local/state/envoy-gateway` when absent. Each agent needs its
     /// own.
     pub state_home: Option<String>,
-    /// Has no effect: what is needed while proxies run is in `stateHome`, too.
+    /// Has no effect: runtime files are also kept in `stateHome`.
     pub runtime_dir: Option<String>,
 }
 
-/// Somebody else who runs the proxies.
+/// A remote provider that runs the proxies.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct EnvoyGatewayRemoteInfrastructureProvider {
-    /// The service that is asked to run them.
+    /// The service that is called to run the proxies.
     pub service: Option<ExtensionService>,
 }

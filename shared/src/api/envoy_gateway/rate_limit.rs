@@ -11,11 +11,11 @@ use serde::Serialize;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 pub struct EnvoyGatewayRateLimit {
-    /// Where the counts are kept.
+    /// The database that stores the counters.
     pub backend: RateLimitDatabaseBackend,
-    /// How long proxies wait for its answer. `20ms` when absent.
+    /// Timeout for the proxies' calls to the service. `20ms` when absent.
     pub timeout: Option<Duration>,
-    /// What happens to requests while it doesn't answer: `true` refuses them, `false` lets them through. `false` when
+    /// Behavior when the service doesn't respond: `true` rejects requests, `false` lets them through. `false` when
     /// absent.
     #[serde(default)]
     pub fail_closed: bool,
@@ -23,18 +23,18 @@ pub struct EnvoyGatewayRateLimit {
     pub telemetry: Option<RateLimitTelemetry>,
 }
 
-/// Where the counts are kept.
+/// The database that stores the counters.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 pub struct RateLimitDatabaseBackend {
-    /// Kind of the database: `Redis`, which needs `redis`.
+    /// Database type: `Redis`, which requires `redis`.
     pub r#type: RateLimitDatabaseBackendType,
     /// The Redis server.
     pub redis: Option<RateLimitRedisSettings>,
 }
 
 string_enum! {
-    /// Kind of the database that counts are kept in.
+    /// Type of the database that stores the counters.
     pub closed enum RateLimitDatabaseBackendType {
         Redis = "Redis",
     }
@@ -54,12 +54,13 @@ pub struct RateLimitTelemetry {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RateLimitRedisSettings {
-    /// Address of the server, such as `redis.example:6379`, or `redis://:PASSWORD@redis.example:6379`. Those of a cluster
-    /// have commas between them; with Sentinel the name of the master comes first. Excludes `urlRef`.
+    /// Address of the server, such as `redis.example:6379` or `redis://:PASSWORD@redis.example:6379`. For a Redis
+    /// cluster, separate the addresses with commas; for Sentinel, put the master's name first. Can't be combined with
+    /// `urlRef`.
     pub url: Option<String>,
-    /// Where the address is read from. Excludes `url`.
+    /// Reads the address from a Secret. Can't be combined with `url`.
     pub url_ref: Option<RedisUrlSource>,
-    /// Encrypts the connection. Plain text when absent.
+    /// TLS for the connection. Plaintext when absent.
     pub tls: Option<RedisTlsSettings>,
 }
 
@@ -67,7 +68,7 @@ pub struct RateLimitRedisSettings {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RateLimitMetrics {
-    /// The page that Prometheus reads them from.
+    /// The Prometheus metrics endpoint.
     pub prometheus: Option<RateLimitMetricsPrometheusProvider>,
 }
 
@@ -75,7 +76,7 @@ pub struct RateLimitMetrics {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RateLimitTracing {
-    /// Percentage of requests that is traced, where nobody has decided about them before. 100 when absent.
+    /// Percentage of requests to trace, among those without an earlier sampling decision. 100 when absent.
     pub sampling_rate: Option<u32>,
     /// The collector that gets the traces.
     pub provider: Option<RateLimitTracingProvider>,
@@ -89,19 +90,20 @@ pub struct RedisUrlSource {
     pub secret_key_ref: Option<SecretKeySelector>,
 }
 
-/// How the connection to Redis is encrypted.
+/// TLS settings for the connection to Redis.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RedisTlsSettings {
-    /// Secret of type `kubernetes.io/tls` with the certificate that the service shows Redis. It shows none when absent.
+    /// Secret of type `kubernetes.io/tls` with the client certificate that the service presents to Redis. No client
+    /// certificate when absent.
     pub certificate_ref: Option<SecretObjectReference>,
 }
 
-/// The page that Prometheus reads metrics of the rate limit service from.
+/// The rate limit service's Prometheus metrics endpoint.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RateLimitMetricsPrometheusProvider {
-    /// Takes the page away when `true`.
+    /// `true` disables the endpoint.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub disable: bool,
 }
@@ -110,8 +112,8 @@ pub struct RateLimitMetricsPrometheusProvider {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RateLimitTracingProvider {
-    /// What the collector understands: `OpenTelemetry`.
+    /// The collector's protocol: `OpenTelemetry`.
     pub r#type: Option<String>,
-    /// Address of the collector, which takes OTLP.
+    /// Address of the collector, which must accept OTLP.
     pub url: String,
 }

@@ -13,7 +13,7 @@ use serde::Serialize;
 pub struct EnvoyGatewayMetrics {
     /// Has no effect yet. Collectors that metrics are sent to.
     pub sinks: Vec<EnvoyGatewayMetricSink>,
-    /// The page that Prometheus reads metrics from: port 19001, path `/metrics`.
+    /// The Prometheus metrics endpoint: port 19001, path `/metrics`.
     pub prometheus: Option<EnvoyGatewayPrometheusProvider>,
 }
 
@@ -21,7 +21,7 @@ pub struct EnvoyGatewayMetrics {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 pub struct EnvoyGatewayMetricSink {
-    /// Kind of the collector: `OpenTelemetry`, which needs `openTelemetry`.
+    /// Collector type: `OpenTelemetry`, which requires `openTelemetry`.
     pub r#type: MetricSinkType,
     /// The OpenTelemetry collector.
     pub open_telemetry: Option<EnvoyGatewayOpenTelemetrySink>,
@@ -33,15 +33,15 @@ pub struct EnvoyGatewayMetricSink {
 pub struct EnvoyGatewayTraces {
     /// The collector that gets the traces.
     pub sink: Option<EnvoyGatewayTraceSink>,
-    /// Part of the traces that is sent.
+    /// Fraction of traces that is sent.
     pub sampling_rate: Option<Fraction>,
 }
 
-/// The page that Prometheus reads the agent's metrics from.
+/// The agent's Prometheus metrics endpoint.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct EnvoyGatewayPrometheusProvider {
-    /// Takes the page away when `true`. The admin interface still has `/metrics`.
+    /// `true` disables the endpoint. The admin interface still serves `/metrics`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub disable: bool,
 }
@@ -52,13 +52,13 @@ pub struct EnvoyGatewayPrometheusProvider {
 pub struct EnvoyGatewayOpenTelemetrySink {
     /// Name or address of the collector.
     pub host: String,
-    /// How it is spoken to: `grpc` or `http`.
+    /// The collector's protocol: `grpc` or `http`.
     pub protocol: String,
     /// Port of the collector. 4317 when absent.
     pub port: Option<i32>,
-    /// How often it is sent something. `60s` when absent.
+    /// Interval between exports. `60s` when absent.
     pub export_interval: Option<Duration>,
-    /// How long it may take to answer. `30s` when absent.
+    /// Timeout for each export. `30s` when absent.
     pub export_timeout: Option<Duration>,
 }
 
@@ -66,14 +66,14 @@ pub struct EnvoyGatewayOpenTelemetrySink {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 pub struct EnvoyGatewayTraceSink {
-    /// Kind of the collector: `OpenTelemetry`, which needs `openTelemetry`.
+    /// Collector type: `OpenTelemetry`, which requires `openTelemetry`.
     pub r#type: TraceSinkType,
     /// The OpenTelemetry collector.
     pub open_telemetry: Option<EnvoyGatewayOpenTelemetrySink>,
 }
 
 string_enum! {
-    /// Kind of collector of traces.
+    /// Type of a trace collector.
     pub closed enum TraceSinkType {
         OpenTelemetry = "OpenTelemetry",
     }

@@ -3,19 +3,20 @@
 use schemars::JsonSchema;
 use serde_json::Value;
 
-/// One change of a JSON document, as in RFC 6902 with JSON paths added.
+/// One JSON Patch operation (RFC 6902), extended with JSONPath.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct JsonPatchOperation {
-    /// What is done: `add` puts `value` into a place, `replace` puts it there instead of another, `remove` takes away
-    /// what is there, `move` and `copy` bring what is at `from`. `test` only complains when `value` isn't there.
+    /// The operation: `add` inserts `value`, `replace` overwrites the target with it, `remove` deletes the target, and
+    /// `move` and `copy` take the value at `from`. `test` changes nothing, and reports an error if the target differs
+    /// from `value`.
     #[schemars(extend("enum" = ["add", "remove", "replace", "move", "copy", "test"]))]
     pub op: String,
-    /// The place, as a JSON pointer such as `/filters/0/name`. A `/` in a name is written `~1`. Together with
-    /// `jsonPath` it begins at each place that finds.
+    /// The target, as a JSON pointer such as `/filters/0/name`. Escape a `/` in a name as `~1`. With `jsonPath`, it is
+    /// relative to each match.
     pub path: Option<String>,
-    /// The places, as a JSON path such as `$.filters[?(@.name == 'a')]`. It has to find something: to add a new field,
-    /// find its parent here and name the field in `path`.
+    /// The targets, as a JSONPath such as `$.filters[?(@.name == 'a')]`. It must match something: to add a new field,
+    /// select its parent here and name the field in `path`.
     pub json_path: Option<String>,
     /// Where `move` and `copy` take the value from, as a JSON pointer. Not for other operations.
     pub from: Option<String>,

@@ -1,4 +1,4 @@
-//! The EnvoyPatchPolicy kind: changes to the finished configuration of Envoy.
+//! The EnvoyPatchPolicy kind: patches to the generated Envoy configuration.
 
 pub mod json_patch;
 
@@ -12,7 +12,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::Serialize;
 
-/// Changes the finished configuration of Envoy, for what no other field can do. Off unless
+/// Patches the generated Envoy configuration, for settings that no other field covers. Disabled unless
 /// `extensionApis.enableEnvoyPatchPolicy` is set in the EnvoyGateway configuration.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
@@ -21,48 +21,48 @@ pub struct EnvoyPatchPolicy {
     #[serde(default)]
     #[schemars(!default)]
     pub metadata: ObjectMeta,
-    /// What is changed, and in whose configuration.
+    /// The patches and their target.
     pub spec: EnvoyPatchPolicySpec,
-    /// What became of the policy, for each Gateway it concerns.
+    /// Status of the policy for each Gateway it affects.
     pub status: Option<PolicyStatus>,
 }
 
-/// What is changed, and in whose configuration.
+/// The patches and their target.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 pub struct EnvoyPatchPolicySpec {
-    /// How the changes are written: `JSONPatch` is the only way.
+    /// Patch format. Only `JSONPatch` is supported.
     pub r#type: EnvoyPatchType,
-    /// The changes, in order. They rely on names and places that another version may have elsewhere: check them after
-    /// each upgrade.
+    /// The patches, applied in order. They depend on resource names and paths that can change between versions: check
+    /// them after each upgrade.
     pub json_patches: Vec<EnvoyJsonPatchConfig>,
-    /// The Gateway whose proxies get the changes. The GatewayClass instead where the EnvoyProxy sets `mergeGateways`.
+    /// The Gateway whose proxies are patched. If the EnvoyProxy sets `mergeGateways`, target the GatewayClass instead.
     pub target_ref: LocalPolicyTargetReference,
     /// Order among several policies on one target: lower numbers are applied first. 0 when absent.
     pub priority: Option<i32>,
 }
 
 string_enum! {
-    /// How changes are written.
+    /// Patch format.
     pub closed enum EnvoyPatchType {
         JsonPatch = "JSONPatch",
     }
 }
 
-/// A change of one resource.
+/// A patch to one xDS resource.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct EnvoyJsonPatchConfig {
-    /// Type of the resource, by its URL.
+    /// Type URL of the resource.
     pub r#type: EnvoyResourceType,
     /// Name of the resource. `kubectl gateway translate -f FILES --to xds` shows all names.
     pub name: String,
-    /// What is changed in it.
+    /// The operation to apply to the resource.
     pub operation: JsonPatchOperation,
 }
 
 string_enum! {
-    /// Type of a resource of Envoy.
+    /// Type of an xDS resource.
     pub closed enum EnvoyResourceType {
         Listener = "type.googleapis.com/envoy.config.listener.v3.Listener",
         RouteConfiguration = "type.googleapis.com/envoy.config.route.v3.RouteConfiguration",

@@ -14,37 +14,37 @@ use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
 use std::collections::BTreeMap;
 
-/// What the proxies log of requests and connections, and where.
+/// Access logging of requests and connections.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ProxyAccessLog {
-    /// Switches access logs off when `true`; `settings` don't count then.
+    /// `true` disables access logs, and `settings` is ignored.
     pub disable: Option<bool>,
-    /// Which lines are written where. When absent, each request is a line of JSON on the proxy's standard output; once
-    /// there are settings, only what they say is written.
+    /// What is logged, and to which sinks. When absent, each request is logged as a line of JSON to the proxy's
+    /// standard output. Any settings here replace that default.
     #[schemars(length(min = 1, max = 50))]
     pub settings: Vec<ProxyAccessLogSetting>,
 }
 
-/// Lines of one form, and the places that get them.
+/// A log format and the sinks that use it.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ProxyAccessLogSetting {
-    /// Form of a line. JSON with the usual fields when absent; a sink of type `ALS` has a form of its own.
+    /// Format of each line. JSON with the default fields when absent; an `ALS` sink has its own format.
     pub format: Option<ProxyAccessLogFormat>,
-    /// Conditions in CEL, such as `response.code >= 500`. A line is written when all of them hold. With one that Envoy
-    /// can't read, the Gateway isn't accepted and has no telemetry.
+    /// CEL conditions, such as `response.code >= 500`. A line is logged only if all of them are true. If Envoy can't
+    /// parse one, the Gateway is not accepted and has no telemetry.
     #[schemars(length(max = 10))]
     pub matches: Vec<String>,
-    /// Where the lines go: each to all of these places.
+    /// Destinations of the log. Every line goes to all of them.
     #[schemars(length(min = 1, max = 50), !default, !skip_serializing_if)]
     pub sinks: Vec<ProxyAccessLogSink>,
-    /// Who writes lines: `Listener` one for each connection, `Route` one for each request, `Upstream` one for each
-    /// attempt to reach a backend. When absent, each request has one line, whether a route takes it or not.
+    /// What is logged: `Listener` writes a line per connection, `Route` per request, `Upstream` per attempt to reach a
+    /// backend. When absent, there is one line per request, whether or not it matches a route.
     pub r#type: Option<ProxyAccessLogType>,
 }
 
-/// One place that lines are sent or written to.
+/// A destination for access logs.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -53,8 +53,7 @@ pub struct ProxyAccessLogSetting {
     exactly_for("OpenTelemetry", "openTelemetry"),
 ]))]
 pub struct ProxyAccessLogSink {
-    /// Kind of the place, which has to be set in the field of that name: `File`, `ALS` (a gRPC access log service) or
-    /// `OpenTelemetry`.
+    /// Sink type: `File`, `ALS` (a gRPC access log service) or `OpenTelemetry`. The field of the same name must be set.
     pub r#type: Option<ProxyAccessLogSinkType>,
     /// The gRPC access log service of a sink of type `ALS`.
     pub als: Option<AlsEnvoyProxyAccessLog>,
@@ -64,7 +63,7 @@ pub struct ProxyAccessLogSink {
     pub open_telemetry: Option<OpenTelemetryEnvoyProxyAccessLog>,
 }
 
-/// Form of a line: text, or fields of JSON.
+/// Format of a log line: text or JSON fields.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -75,19 +74,19 @@ pub struct ProxyAccessLogSink {
     rule("!has(self.type) ? (has(self.text) || has(self.json)) : true", "set text or json"),
 ]))]
 pub struct ProxyAccessLogFormat {
-    /// `Text` writes `text`, `JSON` the fields of `json`. When absent, files get JSON, and OpenTelemetry collectors
-    /// both.
+    /// `Text` uses `text`; `JSON` uses the fields in `json`. When absent, files get JSON and OpenTelemetry collectors
+    /// get both.
     pub r#type: Option<ProxyAccessLogFormatType>,
-    /// The line. Envoy fills in commands such as `%RESPONSE_CODE%`, and a percent sign is written `%%`. End it with a
-    /// line break, since Envoy adds none.
+    /// Format string for a line. Envoy expands command operators such as `%RESPONSE_CODE%`; write `%%` for a percent
+    /// sign. End it with a newline, since Envoy doesn't add one.
     pub text: Option<String>,
-    /// Names of the fields and their values, in which Envoy fills in commands such as `%RESPONSE_CODE%`. A percent sign
-    /// is written `%%`.
+    /// JSON field names and their values. Envoy expands command operators such as `%RESPONSE_CODE%` in the values;
+    /// write `%%` for a percent sign.
     pub json: BTreeMap<String, String>,
 }
 
 string_enum! {
-    /// Who writes a line.
+    /// Whether connections, requests or upstream attempts are logged.
     pub closed enum ProxyAccessLogType {
         Listener = "Listener",
         Route = "Route",
@@ -96,7 +95,7 @@ string_enum! {
 }
 
 string_enum! {
-    /// Kind of place for access logs.
+    /// Type of an access log sink.
     pub closed enum ProxyAccessLogSinkType {
         Als = "ALS",
         File = "File",
@@ -104,7 +103,7 @@ string_enum! {
     }
 }
 
-/// A service that takes access logs over gRPC (Envoy's Access Log Service).
+/// A service that receives access logs over gRPC (Envoy's Access Log Service).
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -117,22 +116,23 @@ string_enum! {
 pub struct AlsEnvoyProxyAccessLog {
     /// Can't be set here: use `backendRefs`.
     pub backend_ref: Option<BackendObjectReference>,
-    /// The Service or Backend that takes the lines.
+    /// The Service or Backend that receives the logs.
     #[schemars(length(max = 16))]
     pub backend_refs: Vec<EnvoyBackendRef>,
-    /// How proxies connect to it, such as timeouts and limits. Envoy's defaults when absent.
+    /// Settings for the proxies' connections to the service, such as timeouts and limits. Envoy's defaults when absent.
     pub backend_settings: Option<ClusterSettings>,
-    /// Name sent with the lines, by which the service tells logs apart. `NAMESPACE/NAME` of the EnvoyProxy when absent.
+    /// Name sent with the log entries, so that the service can distinguish logs. The EnvoyProxy's `NAMESPACE/NAME` when
+    /// absent.
     #[schemars(length(min = 1))]
     pub log_name: Option<String>,
-    /// What a line is about: `HTTP` a request, `TCP` a connection.
+    /// Type of the log entries: `HTTP` for requests, `TCP` for connections.
     pub r#type: AlsEnvoyProxyAccessLogType,
-    /// Headers sent with each line, beside what is always sent. Only for type `HTTP`.
+    /// Additional headers to include in each log entry. Only for type `HTTP`.
     pub http: Option<AlsEnvoyProxyHttpAccessLogConfig>,
 }
 
 string_enum! {
-    /// Whether lines are about requests or connections.
+    /// Whether log entries describe requests or connections.
     pub closed enum AlsEnvoyProxyAccessLogType {
         Http = "HTTP",
         Tcp = "TCP",
@@ -143,13 +143,13 @@ string_enum! {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct FileEnvoyProxyAccessLog {
-    /// Path of the file in the proxy's container, such as `/dev/stdout`. Required. Nobody rotates other files: they
+    /// Path of the file in the proxy's container, such as `/dev/stdout`. Required. Regular files are not rotated and
     /// grow until the disk is full.
     #[schemars(length(min = 1))]
     pub path: Option<String>,
 }
 
-/// An OpenTelemetry collector that takes access logs over gRPC.
+/// An OpenTelemetry collector that receives access logs over gRPC.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -165,22 +165,23 @@ pub struct FileEnvoyProxyAccessLog {
 pub struct OpenTelemetryEnvoyProxyAccessLog {
     /// Can't be set here: use `backendRefs`.
     pub backend_ref: Option<BackendObjectReference>,
-    /// The Service or Backend that is the collector.
+    /// The collector's Service or Backend.
     #[schemars(length(max = 16))]
     pub backend_refs: Vec<EnvoyBackendRef>,
-    /// How proxies connect to it, such as timeouts and limits. Envoy's defaults when absent.
+    /// Settings for the proxies' connections to the collector, such as timeouts and limits. Envoy's defaults when
+    /// absent.
     pub backend_settings: Option<ClusterSettings>,
-    /// Deprecated: use `backendRefs`. Name or address of the collector, where `backendRefs` is absent.
+    /// Deprecated: use `backendRefs`. Name or address of the collector, used if `backendRefs` is absent.
     pub host: Option<String>,
     /// Deprecated: use `backendRefs`. Port of `host`; 4317 when absent.
     #[schemars(range(min = 0), extend("default" = 4317))]
     pub port: Option<i32>,
     /// Deprecated: use `resourceAttributes`, which means the same.
     pub resources: BTreeMap<String, String>,
-    /// Attributes that say where the lines come from, such as `service.name`. Names of pod and namespace are sent
-    /// anyway.
+    /// Attributes that identify the source of the logs, such as `service.name`. The pod and namespace names are always
+    /// sent.
     pub resource_attributes: BTreeMap<String, String>,
-    /// Headers of each request to the collector, such as a token. A percent sign is written `%%`.
+    /// Headers added to each request to the collector, such as a token. Write `%%` for a percent sign.
     #[schemars(length(min = 1, max = 32))]
     pub headers: Vec<HttpHeader>,
 }
@@ -193,7 +194,7 @@ string_enum! {
     }
 }
 
-/// Headers that an access log service gets with each line.
+/// Headers included in each entry sent to an access log service.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct AlsEnvoyProxyHttpAccessLogConfig {

@@ -5,7 +5,7 @@ use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
 
-/// A change to the configuration that Envoy starts with.
+/// A change to Envoy's bootstrap configuration.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -15,20 +15,20 @@ use schemars::JsonSchema;
     ),
 ]))]
 pub struct ProxyBootstrap {
-    /// How the change is made: `Replace` starts Envoy with `value` alone, `Merge` lays `value` over the usual
-    /// configuration, `JSONPatch` applies `jsonPatches` to it. `Replace` when absent, which also gives up what later
-    /// versions improve.
+    /// How the change is applied: `Replace` uses `value` as the whole bootstrap, `Merge` merges `value` into the
+    /// default bootstrap, and `JSONPatch` applies `jsonPatches` to it. `Replace` when absent; a replaced bootstrap
+    /// doesn't pick up improvements in later versions.
     #[schemars(extend("default" = "Replace"))]
     pub r#type: Option<BootstrapType>,
-    /// Envoy's bootstrap configuration as YAML text: a whole one for `Replace`, the parts that change for `Merge`,
-    /// which adds to lists. Proxies don't start with one that Envoy refuses.
+    /// Envoy bootstrap configuration as YAML text: complete for `Replace`, only the changes for `Merge`, which appends
+    /// to lists. Proxies fail to start if Envoy rejects it.
     pub value: Option<String>,
-    /// Changes for type `JSONPatch`, made one after the other.
+    /// Patches for type `JSONPatch`, applied in order.
     pub json_patches: Vec<JsonPatchOperation>,
 }
 
 string_enum! {
-    /// How the configuration that Envoy starts with is changed.
+    /// How the bootstrap configuration is changed.
     pub closed enum BootstrapType {
         Merge = "Merge",
         Replace = "Replace",

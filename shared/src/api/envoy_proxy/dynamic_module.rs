@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde::Serialize;
 use serde_json::Value;
 
-/// A shared library that Envoy may load, and the name that policies use it by.
+/// A shared library that Envoy may load, and the name that policies refer to it by.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct DynamicModuleEntry {
@@ -18,8 +18,7 @@ pub struct DynamicModuleEntry {
     pub name: String,
     /// Where the library comes from.
     pub source: DynamicModuleSource,
-    /// Keeps the library loaded when nothing uses it any more, for modules that can't be unloaded safely. `false` when
-    /// absent.
+    /// Keeps the library loaded after its last use, for modules that can't be unloaded safely. `false` when absent.
     #[schemars(extend("default" = false))]
     pub do_not_close: Option<bool>,
     /// Lets other libraries use the module's symbols, which may clash with their own. `false` when absent.
@@ -27,7 +26,7 @@ pub struct DynamicModuleEntry {
     pub load_globally: Option<bool>,
 }
 
-/// Where the library of a module comes from.
+/// Source of a module's library.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -36,12 +35,12 @@ pub struct DynamicModuleEntry {
     rule("self.type == 'Remote' ? !has(self.local) : true", "type Remote takes no local"),
 ]))]
 pub struct DynamicModuleSource {
-    /// `Local` takes the file of `local`, `Remote` downloads that of `remote`. `Local` when absent.
+    /// `Local` loads the file in `local`; `Remote` downloads the file in `remote`. `Local` when absent.
     #[schemars(extend("default" = "Local"))]
     pub r#type: Option<DynamicModuleSourceType>,
-    /// A file in the proxy's container. Only for type `Local`, which needs it.
+    /// A file in the proxy's container. Required for type `Local`, and only for that type.
     pub local: Option<LocalDynamicModuleSource>,
-    /// A file to download. Only for type `Remote`, which needs it.
+    /// A file to download. Required for type `Remote`, and only for that type.
     pub remote: Option<RemoteDynamicModuleSource>,
 }
 
@@ -69,7 +68,7 @@ pub struct RemoteDynamicModuleSource {
     /// HTTP or HTTPS address of the library (`.so`).
     #[schemars(length(min = 1, max = 4096), regex(pattern = "^https?://[^/?#]+(?:[/?#].*)?$"))]
     pub url: String,
-    /// SHA-256 checksum of the library, as 64 lowercase hexadecimal digits. A file with another one isn't loaded.
+    /// SHA-256 checksum of the library, as 64 lowercase hexadecimal digits. A file that doesn't match is not loaded.
     #[schemars(regex(pattern = "^[a-f0-9]{64}$"))]
     pub sha256: String,
 }
@@ -81,12 +80,12 @@ pub struct DynamicModule {
     /// Name of the module in `dynamicModules` of the EnvoyProxy.
     #[schemars(with = "ModuleName")]
     pub name: String,
-    /// Which of the module's filters is meant, for modules that have several. An empty name when absent.
+    /// Selects a filter in a module that provides several. An empty name when absent.
     #[schemars(length(max = 253))]
     pub filter_name: Option<String>,
     /// Settings for the filter, handed to the module as JSON.
     pub config: Option<Value>,
-    /// Whether the module answers requests itself, so that none reaches a backend. `false` when absent.
+    /// Whether the module responds to requests itself, so that they never reach a backend. `false` when absent.
     #[schemars(extend("default" = false))]
     pub terminal_filter: Option<bool>,
 }

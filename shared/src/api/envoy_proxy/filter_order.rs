@@ -1,10 +1,10 @@
-//! Where HTTP filters stand in the chain.
+//! The order of HTTP filters in the chain.
 
 use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 
-/// Moves one HTTP filter before or behind another.
+/// Moves one HTTP filter before or after another.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -18,10 +18,10 @@ pub struct FilterPosition {
     /// The filter that is moved. All filters of this kind move together.
     #[schemars(schema_with = "placeable")]
     pub name: EnvoyFilter,
-    /// The filter it is put right before. Excludes `after`.
+    /// Places the filter directly before this one. Can't be combined with `after`.
     #[schemars(schema_with = "placeable")]
     pub before: Option<EnvoyFilter>,
-    /// The filter it is put right behind. Excludes `before`.
+    /// Places the filter directly after this one. Can't be combined with `before`.
     #[schemars(schema_with = "placeable")]
     pub after: Option<EnvoyFilter>,
 }

@@ -1,4 +1,4 @@
-//! Where locations of addresses are looked up.
+//! IP geolocation databases.
 
 use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::Serialize;
 
-/// How proxies find out where a client's address is.
+/// How proxies look up the location of a client's IP address.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct EnvoyProxyGeoIp {
@@ -21,20 +21,20 @@ pub struct EnvoyProxyGeoIp {
     rule("self.type == 'MaxMind' ? has(self.maxMind) : true", "type MaxMind needs maxMind"),
 ]))]
 pub struct GeoIpProvider {
-    /// Whose databases they are: `MaxMind`, which needs `maxMind`.
+    /// Database provider: `MaxMind`, which requires `maxMind`.
     pub r#type: GeoIpProviderType,
     /// Databases in MaxMind's format.
     pub max_mind: Option<GeoIpMaxMind>,
 }
 
 string_enum! {
-    /// Whose databases locations are looked up in.
+    /// Provider of the geolocation databases.
     pub closed enum GeoIpProviderType {
         MaxMind = "MaxMind",
     }
 }
 
-/// Databases in MaxMind's format. Each answers other questions; at least one is needed.
+/// Databases in MaxMind's format. Each provides different fields; at least one is required.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -45,19 +45,19 @@ string_enum! {
     ),
 ]))]
 pub struct GeoIpMaxMind {
-    /// Database of cities, which tells country, region and city of an address.
+    /// City database, which provides the country, region and city of an address.
     pub city_db_source: Option<GeoIpdbSource>,
-    /// Database of countries. Enough where only the country matters.
+    /// Country database. Sufficient if only the country is needed.
     pub country_db_source: Option<GeoIpdbSource>,
     /// Database of autonomous systems: which network an address belongs to.
     pub asn_db_source: Option<GeoIpdbSource>,
-    /// Database of internet providers.
+    /// Database of internet service providers.
     pub isp_db_source: Option<GeoIpdbSource>,
-    /// Database of addresses that hide who is behind them, such as VPNs, Tor and public proxies.
+    /// Database of anonymizing addresses, such as VPNs, Tor and public proxies.
     pub anonymous_ip_db_source: Option<GeoIpdbSource>,
 }
 
-/// Where a database is.
+/// Source of a database.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GeoIpdbSource {

@@ -7,16 +7,16 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::Serialize;
 
-/// What the proxies log of their active health checks.
+/// Event logging for the proxies' active health checks.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ProxyHealthCheckLog {
     /// File that events are written to. The proxy's standard output when absent.
     #[schemars(length(max = 1))]
     pub sinks: Vec<ProxyHealthCheckLogSink>,
-    /// Which checks are logged: `Failure` each that fails, `FailureSeriesStart` the first of several; `Success` each
-    /// that succeeds, `HealthyTransition` only those by which an endpoint recovers. All when absent; else name one for
-    /// failures and one for successes.
+    /// Which checks are logged: `Failure` logs every failed check, `FailureSeriesStart` only the first in a series;
+    /// `Success` logs every successful check, `HealthyTransition` only those that make an endpoint healthy again. All
+    /// when absent; otherwise list one value for failures and one for successes.
     #[schemars(length(max = 4), extend("x-kubernetes-list-type" = "set", "x-kubernetes-validations" = [
         rule(
             "self.exists(e, e == 'Failure' || e == 'FailureSeriesStart') == self.exists(e, e == 'Success' || e == \
@@ -27,19 +27,19 @@ pub struct ProxyHealthCheckLog {
     pub matches: Vec<ProxyHealthCheckLogEventType>,
 }
 
-/// A place for events of health checks.
+/// A destination for health check events.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [exactly_for("File", "file")]))]
 pub struct ProxyHealthCheckLogSink {
-    /// Kind of the place: `File`.
+    /// Sink type: `File`.
     pub r#type: ProxyHealthCheckLogSinkType,
     /// The file of a sink of type `File`.
     pub file: Option<FileEnvoyProxyHealthCheckLog>,
 }
 
 string_enum! {
-    /// Kind of place for events of health checks.
+    /// Type of a sink for health check events.
     pub closed enum ProxyHealthCheckLogSinkType {
         File = "File",
     }

@@ -1,4 +1,4 @@
-//! What may be customized about the Kubernetes objects a fleet is made of.
+//! Customization of a fleet's Kubernetes objects.
 
 use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
@@ -23,7 +23,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 string_enum! {
-    /// How one object is laid over another.
+    /// How one object is merged into another.
     pub closed enum MergeType {
         StrategicMerge = "StrategicMerge",
         JsonMerge = "JSONMerge",
@@ -31,14 +31,14 @@ string_enum! {
     }
 }
 
-/// Settings of a Deployment that the agent makes.
+/// Settings of a Deployment that the agent creates.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct KubernetesDeploymentSpec {
-    /// Changes the finished Deployment, for what has no field here.
+    /// Patch applied to the generated Deployment, for settings that have no field here.
     pub patch: Option<KubernetesPatchSpec>,
-    /// Number of pods. When absent, it begins with one, and whoever scales the Deployment is left alone. Doesn't count
-    /// beside an autoscaler.
+    /// Number of pods. When absent, the Deployment starts with one and the agent doesn't revert external scaling.
+    /// Ignored if an autoscaler is configured.
     pub replicas: Option<i32>,
     /// How old pods are replaced by new ones. `RollingUpdate` when absent.
     pub strategy: Option<DeploymentStrategy>,
@@ -48,12 +48,12 @@ pub struct KubernetesDeploymentSpec {
     pub container: Option<KubernetesContainerSpec>,
     /// Containers that have to finish before the others start, such as one that fetches files.
     pub init_containers: Vec<Container>,
-    /// Name of the Deployment. Made from that of the Gateway or GatewayClass when absent. After a change, the old
-    /// Deployment goes when the new one serves.
+    /// Name of the Deployment. Derived from the Gateway or GatewayClass name when absent. After a rename, the old
+    /// Deployment is deleted once the new one is serving.
     pub name: Option<String>,
 }
 
-/// An autoscaler, which adds and removes pods by load.
+/// A HorizontalPodAutoscaler, which scales the pods with load.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -63,26 +63,26 @@ pub struct KubernetesDeploymentSpec {
     ),
 ]))]
 pub struct KubernetesHorizontalPodAutoscalerSpec {
-    /// Fewest pods. 1 when absent.
+    /// Minimum number of pods. 1 when absent.
     #[schemars(extend("x-kubernetes-validations" = [rule("self > 0", "minReplicas must be above 0")]))]
     pub min_replicas: Option<i32>,
-    /// Most pods. Required.
+    /// Maximum number of pods. Required.
     #[schemars(!default)]
     #[schemars(!skip_serializing_if)]
     #[schemars(extend("x-kubernetes-validations" = [rule("self > 0", "maxReplicas must be above 0")]))]
     pub max_replicas: Option<i32>,
-    /// What the load is measured by; the one that asks for most pods decides. An average of 80% of the CPU that pods
-    /// request when absent.
+    /// Metrics to scale on; the one that calls for the most pods wins. When absent, the target is an average of 80% of
+    /// the pods' CPU request.
     pub metrics: Vec<MetricSpec>,
     /// How fast pods are added and removed. Kubernetes' defaults when absent.
     pub behavior: Option<HorizontalPodAutoscalerBehavior>,
-    /// Changes the finished HorizontalPodAutoscaler, for what has no field here.
+    /// Patch applied to the generated HorizontalPodAutoscaler, for settings that have no field here.
     pub patch: Option<KubernetesPatchSpec>,
-    /// Name of the HorizontalPodAutoscaler. That of the fleet's other objects when absent.
+    /// Name of the HorizontalPodAutoscaler. Same as the fleet's other objects when absent.
     pub name: Option<String>,
 }
 
-/// How many pods may be away at once when nodes are emptied for maintenance.
+/// A PodDisruptionBudget: how many pods may be unavailable at once during node drains.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -93,22 +93,22 @@ pub struct KubernetesHorizontalPodAutoscalerSpec {
     ),
 ]))]
 pub struct KubernetesPodDisruptionBudgetSpec {
-    /// Number or percentage of pods that have to stay, such as `1` or `50%`. Excludes `maxUnavailable`. Nodes can't be
-    /// emptied where it is the number of all pods.
+    /// Number or percentage of pods that must stay available, such as `1` or `50%`. Can't be combined with
+    /// `maxUnavailable`. A value that covers all pods blocks node drains.
     pub min_available: Option<IntOrString>,
-    /// Number or percentage of pods that may be away at once. Excludes `minAvailable`.
+    /// Number or percentage of pods that may be unavailable at once. Can't be combined with `minAvailable`.
     pub max_unavailable: Option<IntOrString>,
-    /// Changes the finished PodDisruptionBudget, for what has no field here.
+    /// Patch applied to the generated PodDisruptionBudget, for settings that have no field here.
     pub patch: Option<KubernetesPatchSpec>,
-    /// Name of the PodDisruptionBudget. That of the fleet's other objects when absent.
+    /// Name of the PodDisruptionBudget. Same as the fleet's other objects when absent.
     pub name: Option<String>,
 }
 
-/// Settings of a DaemonSet that the agent makes.
+/// Settings of a DaemonSet that the agent creates.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct KubernetesDaemonSetSpec {
-    /// Changes the finished DaemonSet, for what has no field here.
+    /// Patch applied to the generated DaemonSet, for settings that have no field here.
     pub patch: Option<KubernetesPatchSpec>,
     /// How old pods are replaced by new ones. `RollingUpdate` when absent.
     pub strategy: Option<DaemonSetUpdateStrategy>,
@@ -116,11 +116,11 @@ pub struct KubernetesDaemonSetSpec {
     pub pod: Option<KubernetesPodSpec>,
     /// Settings of Envoy's container.
     pub container: Option<KubernetesContainerSpec>,
-    /// Name of the DaemonSet. Made from that of the Gateway or GatewayClass when absent.
+    /// Name of the DaemonSet. Derived from the Gateway or GatewayClass name when absent.
     pub name: Option<String>,
 }
 
-/// Settings of the Service by which clients reach the proxies.
+/// Settings of the Service that exposes the proxies to clients.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -135,25 +135,25 @@ pub struct KubernetesDaemonSetSpec {
     rule("!has(self.loadBalancerIP) || self.type == 'LoadBalancer'", "loadBalancerIP needs type LoadBalancer"),
 ]))]
 pub struct KubernetesServiceSpec {
-    /// Annotations of the Service, such as those that a cloud's load balancer is configured by.
+    /// Annotations of the Service, for example to configure a cloud load balancer.
     pub annotations: BTreeMap<String, String>,
-    /// Labels of the Service, beside those it always has.
+    /// Additional labels for the Service.
     pub labels: BTreeMap<String, String>,
-    /// From where the proxies can be reached: `LoadBalancer` asks for an address outside the cluster, `NodePort` opens
-    /// ports on each node, `ClusterIP` serves the cluster alone. `LoadBalancer` when absent.
+    /// How the proxies are exposed: `LoadBalancer` requests an external address, `NodePort` opens ports on every node,
+    /// `ClusterIP` is reachable only inside the cluster. `LoadBalancer` when absent.
     #[schemars(extend("default" = "LoadBalancer"))]
     pub r#type: Option<ServiceType>,
     /// Which of several load balancer implementations serves the Service. The cluster's default when absent. Only for
     /// type `LoadBalancer`.
     pub load_balancer_class: Option<String>,
-    /// Whether ports are opened on the nodes, too. `true` when absent; `false` is for load balancers that send to pods
-    /// directly. Only for type `LoadBalancer`.
+    /// Whether node ports are allocated as well. `true` when absent; use `false` for load balancers that send traffic
+    /// directly to pods. Only for type `LoadBalancer`.
     pub allocate_load_balancer_node_ports: Option<bool>,
-    /// Client addresses that the load balancer lets in, such as `10.0.0.0/8`. Everybody when absent, and where the load
-    /// balancer ignores it. Only for type `LoadBalancer`.
+    /// Client address ranges that the load balancer allows, such as `10.0.0.0/8`. All clients are allowed when absent,
+    /// or if the load balancer ignores this field. Only for type `LoadBalancer`.
     pub load_balancer_source_ranges: Vec<String>,
-    /// IPv4 address that the load balancer is asked for. Deprecated in Kubernetes: some ignore it and have an
-    /// annotation instead. Only for type `LoadBalancer`.
+    /// IPv4 address to request from the load balancer. Deprecated in Kubernetes: some load balancers ignore it and use
+    /// an annotation instead. Only for type `LoadBalancer`.
     #[schemars(extend("x-kubernetes-validations" = [
         rule(
             "self.matches(r\"^((25[0-5]|2[0-4][0-9]|[01]?[0-9][0-9]?)\\.){3}(25[0-5]|2[0-4][0-9]|[01]?[0-9][0-9]?)$\")",
@@ -162,27 +162,28 @@ pub struct KubernetesServiceSpec {
     ]))]
     #[serde(rename = "loadBalancerIP")]
     pub load_balancer_ip: Option<String>,
-    /// Which nodes take connections from outside: `Local` those with a proxy, which then sees the client's address;
-    /// `Cluster` all, and the proxy sees a node's address instead. `Local` when absent.
+    /// Which nodes accept external connections. With `Local`, only nodes that run a proxy do, and the proxy sees the
+    /// client's address. With `Cluster`, all nodes do, and the proxy sees a node's address instead. `Local` when
+    /// absent.
     #[schemars(extend("default" = "Local"))]
     pub external_traffic_policy: Option<ServiceExternalTrafficPolicy>,
-    /// Changes the finished Service, for what has no field here.
+    /// Patch applied to the generated Service, for settings that have no field here.
     pub patch: Option<KubernetesPatchSpec>,
-    /// Name of the Service. Made from that of the Gateway or GatewayClass when absent. Another name means another
-    /// Service, mostly with another address.
+    /// Name of the Service. Derived from the Gateway or GatewayClass name when absent. Renaming creates a new Service,
+    /// usually with a new address.
     pub name: Option<String>,
 }
 
-/// A change to a finished object.
+/// A patch to a generated object.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct KubernetesPatchSpec {
-    /// How `value` is laid over the object: `StrategicMerge` joins lists such as containers by the names in them,
-    /// `JSONMerge` replaces lists as a whole. `StrategicMerge` when absent; `Replace` isn't possible.
+    /// How `value` is merged into the object: `StrategicMerge` merges lists such as containers by name; `JSONMerge`
+    /// replaces whole lists. `StrategicMerge` when absent; `Replace` is not supported.
     #[schemars(with = "String")]
     pub r#type: Option<MergeType>,
-    /// What is to change, written as in the object's manifest, such as `spec: …`; `null` takes a field away. The
-    /// namespace can't be changed.
+    /// The patch, written like the object's manifest, such as `spec: …`; `null` removes a field. The namespace can't be
+    /// changed.
     pub value: Value,
 }
 
@@ -190,28 +191,27 @@ pub struct KubernetesPatchSpec {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct KubernetesPodSpec {
-    /// Annotations of the pods, beside those they always have.
+    /// Additional annotations for the pods.
     pub annotations: BTreeMap<String, String>,
-    /// Labels of the pods, beside those they always have. The proxies' Service finds its pods by them, too: to change
-    /// them cuts clients off until new pods are ready.
+    /// Additional labels for the pods. They are also part of the proxy Service's selector, so changing them interrupts
+    /// traffic until new pods are ready.
     pub labels: BTreeMap<String, String>,
-    /// Security settings of the whole pod, such as `fsGroup`. None when absent; containers run without privileges
-    /// anyway.
+    /// Pod-level security settings, such as `fsGroup`. None when absent; containers run unprivileged regardless.
     pub security_context: Option<PodSecurityContext>,
-    /// Rules for the nodes and the neighbours that pods like or avoid.
+    /// Node affinity, pod affinity and pod anti-affinity rules for scheduling the pods.
     pub affinity: Option<Affinity>,
-    /// Taints of nodes that the pods put up with.
+    /// Node taints that the pods tolerate.
     pub tolerations: Vec<Toleration>,
-    /// More volumes, for `volumeMounts`. One with the name of a volume the pods have anyway, such as `certs`, takes its
-    /// place.
+    /// Additional volumes, for use in `volumeMounts`. A volume with the same name as a built-in one, such as `certs`,
+    /// replaces it.
     pub volumes: Vec<Volume>,
-    /// Secrets with the passwords of image registries. They have to be in the namespace of the pods.
+    /// Secrets with image registry credentials. They must be in the pods' namespace.
     pub image_pull_secrets: Vec<LocalObjectReference>,
     /// Labels that a node needs for pods to run there.
     pub node_selector: BTreeMap<String, String>,
     /// How evenly pods are spread over zones or nodes.
     pub topology_spread_constraints: Vec<TopologySpreadConstraint>,
-    /// PriorityClass of the pods: which pods have to go first where there isn't room for all.
+    /// PriorityClass of the pods, which decides which pods are evicted first when capacity runs out.
     pub priority_class_name: Option<String>,
 }
 
@@ -222,14 +222,15 @@ pub struct KubernetesPodSpec {
     rule("!has(self.image) || !has(self.imageRepository)", "set image or imageRepository, not both"),
 ]))]
 pub struct KubernetesContainerSpec {
-    /// More environment variables. One with the name of a variable the container has anyway takes its place.
+    /// Additional environment variables. A variable with the same name as a built-in one replaces it.
     pub env: Vec<EnvVar>,
-    /// CPU and memory of the container. It requests 100m and 512Mi, without limits, when absent. With a memory limit,
-    /// Envoy refuses requests when it uses nearly four fifths of it.
+    /// CPU and memory of the container. When absent, it requests 100m and 512Mi and has no limits. With a memory limit,
+    /// Envoy rejects requests once it uses nearly 80% of the limit.
     pub resources: Option<ResourceRequirements>,
-    /// Security settings of the container, in place of the usual ones: user 65532, without any privilege.
+    /// Security settings of the container. They replace the default: user 65532, without any privileges.
     pub security_context: Option<SecurityContext>,
-    /// Image with its tag or digest. The one this version is made for when absent. Excludes `imageRepository`.
+    /// Image with a tag or digest. When absent, the image that this version was built for. Can't be combined with
+    /// `imageRepository`.
     #[schemars(extend("x-kubernetes-validations" = [
         rule(
             "self.matches('^[a-zA-Z0-9._-]+(:[0-9]+)?(/[a-zA-Z0-9._/-]+)?(:[a-zA-Z0-9._-]+)?(@sha256:[a-z0-9]+)?$')",
@@ -237,7 +238,8 @@ pub struct KubernetesContainerSpec {
         ),
     ]))]
     pub image: Option<String>,
-    /// Image without a tag, such as a copy in a registry of your own: the usual tag is added. Excludes `image`.
+    /// Image without a tag, such as a mirror in your own registry; the default tag is appended. Can't be combined with
+    /// `image`.
     #[schemars(extend("x-kubernetes-validations" = [
         rule(
             "self.matches('^[a-zA-Z0-9._-]+(:[0-9]+)?[a-zA-Z0-9._/-]+$')",
@@ -245,12 +247,13 @@ pub struct KubernetesContainerSpec {
         ),
     ]))]
     pub image_repository: Option<String>,
-    /// Where the container finds volumes. A volume has one place: of several entries with its name the last counts.
+    /// Volumes to mount in the container. Each volume is mounted once: if several entries have the same name, the last
+    /// one wins.
     pub volume_mounts: Vec<VolumeMount>,
 }
 
 string_enum! {
-    /// From where a Service can be reached.
+    /// How a Service is exposed.
     pub closed enum ServiceType {
         ClusterIp = "ClusterIP",
         LoadBalancer = "LoadBalancer",
@@ -259,7 +262,7 @@ string_enum! {
 }
 
 string_enum! {
-    /// Which nodes take connections from outside.
+    /// Which nodes accept external connections.
     pub closed enum ServiceExternalTrafficPolicy {
         Cluster = "Cluster",
         Local = "Local",

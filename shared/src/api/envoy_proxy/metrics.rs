@@ -16,64 +16,64 @@ use schemars::JsonSchema;
 use std::collections::BTreeMap;
 
 string_enum! {
-    /// Kind of place that metrics are sent to.
+    /// Type of a metrics sink.
     pub closed enum MetricSinkType {
         OpenTelemetry = "OpenTelemetry",
     }
 }
 
-/// What the proxies count, and who gets to know.
+/// Which metrics the proxies collect, and how they are exported.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ProxyMetrics {
-    /// The page for Prometheus, at port 19001 and path `/stats/prometheus` of each proxy in a cluster.
+    /// The Prometheus endpoint of each proxy in a cluster: port 19001, path `/stats/prometheus`.
     pub prometheus: Option<ProxyPrometheusProvider>,
-    /// Collectors that metrics are sent to, beside the page for Prometheus.
+    /// Collectors that metrics are pushed to, in addition to the Prometheus endpoint.
     #[schemars(length(max = 16))]
     pub sinks: Vec<ProxyMetricSink>,
     /// Names of the metrics that are kept; all when absent. Keep at least `cluster_manager.warming_clusters` and all
     /// that end in `membership_total`, `membership_healthy` or `membership_degraded`: Envoy needs them itself.
     pub matches: Vec<StringMatch>,
-    /// Counts requests for each hostname, too. `false` when absent.
+    /// Also collects request metrics per hostname. `false` when absent.
     pub enable_virtual_host_stats: Option<bool>,
-    /// Counts for each endpoint, too. `false` when absent. Many endpoints then take much memory.
+    /// Also collects metrics per endpoint, which uses a lot of memory with many endpoints. `false` when absent.
     pub enable_per_endpoint_stats: Option<bool>,
-    /// Measures how large headers and bodies of requests and responses are. `false` when absent.
+    /// Records the header and body sizes of requests and responses. `false` when absent.
     pub enable_request_response_sizes_stats: Option<bool>,
-    /// Counts calls of each gRPC method. When absent, listeners with a GRPCRoute do so.
+    /// Counts calls per gRPC method. When absent, enabled on listeners that have a GRPCRoute.
     #[serde(rename = "enableGRPCStats")]
     pub enable_grpc_stats: Option<bool>,
-    /// How the metrics of a route's backends are called, made from `%ROUTE_KIND%`, `%ROUTE_NAMESPACE%`, `%ROUTE_NAME%`,
-    /// `%ROUTE_RULE_NAME%`, `%ROUTE_RULE_NUMBER%` and `%BACKEND_REFS%`. Such as `httproute/shop/checkout/rule/0` when
-    /// absent.
+    /// Name pattern for the metrics of a route's backends, built from `%ROUTE_KIND%`, `%ROUTE_NAMESPACE%`,
+    /// `%ROUTE_NAME%`, `%ROUTE_RULE_NAME%`, `%ROUTE_RULE_NUMBER%` and `%BACKEND_REFS%`. When absent, names look like
+    /// `httproute/shop/checkout/rule/0`.
     pub cluster_stat_name: Option<String>,
 }
 
-/// A place that the proxies send metrics to.
+/// A destination for the proxies' metrics.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [exactly_for("OpenTelemetry", "openTelemetry")]))]
 pub struct ProxyMetricSink {
-    /// Kind of the place: `OpenTelemetry`, which needs `openTelemetry`.
+    /// Sink type: `OpenTelemetry`, which requires `openTelemetry`.
     #[schemars(extend("default" = "OpenTelemetry"))]
     pub r#type: MetricSinkType,
     /// The OpenTelemetry collector.
     pub open_telemetry: Option<ProxyOpenTelemetrySink>,
 }
 
-/// The page that Prometheus reads the proxies' metrics from.
+/// The proxies' Prometheus metrics endpoint.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ProxyPrometheusProvider {
-    /// Takes the page away when `true`.
+    /// `true` disables the endpoint.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub disable: bool,
-    /// Compresses the page for readers that take it, which costs CPU. Only its `type` counts. Not compressed when
+    /// Compresses responses for scrapers that accept it, at some CPU cost. Only `type` is used. No compression when
     /// absent.
     pub compression: Option<Compression>,
 }
 
-/// An OpenTelemetry collector that takes the proxies' metrics over gRPC.
+/// An OpenTelemetry collector that receives the proxies' metrics over gRPC.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -85,25 +85,25 @@ pub struct ProxyPrometheusProvider {
 pub struct ProxyOpenTelemetrySink {
     /// Can't be set here: use `backendRefs`.
     pub backend_ref: Option<BackendObjectReference>,
-    /// The Service or Backend that is the collector. Only its first endpoint gets metrics, and proxies are replaced
-    /// when its address changes: a Backend with a hostname spares them that.
+    /// The collector's Service or Backend. Only its first endpoint receives metrics, and proxies are replaced when that
+    /// address changes. A Backend with a hostname avoids this.
     #[schemars(length(max = 16))]
     pub backend_refs: Vec<EnvoyBackendRef>,
     /// Has no effect on metrics: they are sent with Envoy's defaults.
     pub backend_settings: Option<ClusterSettings>,
-    /// Deprecated: use `backendRefs`. Name or address of the collector, where `backendRefs` is absent.
+    /// Deprecated: use `backendRefs`. Name or address of the collector, used if `backendRefs` is absent.
     pub host: Option<String>,
     /// Deprecated: use `backendRefs`. Port of `host`; 4317 when absent.
     #[schemars(range(min = 0, max = 65535), extend("default" = 4317))]
     pub port: Option<i32>,
-    /// Sends by how much a counter has grown since the last time, instead of its total. `false` when absent.
+    /// Reports each counter's increase since the last export instead of its total. `false` when absent.
     pub report_counters_as_deltas: Option<bool>,
-    /// Sends what a histogram has got since the last time, instead of all of it. `false` when absent. Some collectors
-    /// take nothing else.
+    /// Reports each histogram's new samples since the last export instead of cumulative values. `false` when absent.
+    /// Some collectors accept only deltas.
     pub report_histograms_as_deltas: Option<bool>,
-    /// Headers of each request to the collector, such as a token. A percent sign is written `%%`.
+    /// Headers added to each request to the collector, such as a token. Write `%%` for a percent sign.
     #[schemars(length(min = 1, max = 32))]
     pub headers: Vec<HttpHeader>,
-    /// Attributes that say where the metrics come from, such as `service.name`.
+    /// Attributes that identify the source of the metrics, such as `service.name`.
     pub resource_attributes: BTreeMap<String, String>,
 }

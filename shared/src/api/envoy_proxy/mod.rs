@@ -1,4 +1,4 @@
-//! The EnvoyProxy kind: how a fleet of proxies looks and runs.
+//! The EnvoyProxy kind: how a fleet of proxies is deployed and configured.
 
 pub mod access_log;
 pub mod bootstrap;
@@ -33,23 +33,23 @@ use schemars::JsonSchema;
 use std::collections::BTreeMap;
 use tracing::ProxyTracing;
 
-/// How the proxies of a GatewayClass or of one Gateway run. It counts where a `parametersRef` names it.
+/// Settings for the proxies of a GatewayClass or of one Gateway. It takes effect when a `parametersRef` refers to it.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct EnvoyProxy {
-    /// Name, namespace, labels and the like.
+    /// Name, namespace, labels and annotations.
     #[serde(default)]
     #[schemars(!default)]
     pub metadata: ObjectMeta,
-    /// How the proxies run.
+    /// The proxy settings.
     #[serde(default)]
     #[schemars(!default)]
     pub spec: EnvoyProxySpec,
-    /// Whether the settings could be used. Written by the agent.
+    /// Whether the settings were accepted. Written by the agent.
     pub status: Option<EnvoyProxyStatus>,
 }
 
-/// How proxies run.
+/// How proxies are deployed and configured.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -59,69 +59,70 @@ pub struct EnvoyProxy {
     ),
 ]))]
 pub struct EnvoyProxySpec {
-    /// Where the proxies run, and settings of what they are made of there. A Deployment and a Service in Kubernetes
-    /// when absent.
+    /// Where the proxies run, and the settings of their infrastructure. A Kubernetes Deployment and Service when
+    /// absent.
     pub provider: Option<EnvoyProxyProvider>,
-    /// How much the proxies log about themselves. Requests are logged by `telemetry.accessLog`.
+    /// Log levels of Envoy's own log. For request logs, see `telemetry.accessLog`.
     #[schemars(extend("default" = {"level": {"default": "warn"}}))]
     pub logging: Option<ProxyLogging>,
     /// Access logs, traces and metrics of the proxies.
     pub telemetry: Option<ProxyTelemetry>,
-    /// Changes the configuration that Envoy starts with. Proxies that can't reach the agent any more by it serve
+    /// Customizes Envoy's bootstrap configuration. If a change stops proxies from reaching the agent, they serve
     /// nothing.
     pub bootstrap: Option<ProxyBootstrap>,
-    /// Number of worker threads of each proxy. One for each CPU it may use when absent.
+    /// Number of worker threads per proxy. One per available CPU when absent.
     pub concurrency: Option<i32>,
-    /// Where requests for a Service go: `Endpoint` to its pods, `Service` to its cluster IP. Then Kubernetes picks the
-    /// pod, and load balancing and session persistence have no effect. `Endpoint` when absent.
+    /// Where requests for a Service go: `Endpoint` sends them to its pods, `Service` to its cluster IP. With `Service`,
+    /// Kubernetes picks the pod, so load balancing and session persistence settings have no effect. `Endpoint` when
+    /// absent.
     #[schemars(with = "String")]
     pub routing_type: Option<RoutingType>,
-    /// More arguments for Envoy's command line. One that is set already, such as `--log-level`, keeps Envoy from
-    /// starting.
+    /// Additional command-line arguments for Envoy. Repeating one that is already set, such as `--log-level`, stops
+    /// Envoy from starting.
     pub extra_args: Vec<String>,
-    /// Lets all Gateways of the class share proxies and address; `false` when absent. Counts only in the EnvoyProxy of
-    /// a GatewayClass. Of listeners with the same port, protocol and hostname the oldest is served alone. Excludes
-    /// `mergeBackends`, and isn't possible where proxies run in the namespace of their Gateway.
+    /// Makes all Gateways of the class share the same proxies and address; `false` when absent. Applies only in a
+    /// GatewayClass's EnvoyProxy. If listeners have the same port, protocol and hostname, only the oldest is served.
+    /// Can't be combined with `mergeBackends`, or used when proxies run in their Gateway's namespace.
     pub merge_gateways: Option<bool>,
-    /// Lets all routes to a backend share one cluster of Envoy, which saves connections, health checks and metrics.
-    /// Even an empty object switches it on. Excludes `mergeGateways`.
+    /// Makes all routes to a backend share one Envoy cluster, which reduces connections, health checks and metrics.
+    /// Even an empty object enables it. Can't be combined with `mergeGateways`.
     pub merge_backends: Option<MergeBackendsConfig>,
-    /// How a proxy gets rid of its connections before it ends.
+    /// How a proxy drains its connections before it exits.
     pub shutdown: Option<ShutdownConfig>,
-    /// Moves HTTP filters, one entry after the other. Take care that nothing answers before those that protect routes.
-    /// The usual order (each with `envoy.filters.http.` before its name): custom_response, health_check, fault, cors,
-    /// csrf, header_mutation, ext_authz, api_key_auth, basic_auth, oauth2, jwt_authn, stateful_session, buffer, lua,
-    /// ext_proc, wasm, dynamic_modules, geoip, rbac, local_ratelimit, ratelimit, bandwidth_limit, grpc_web, grpc_stats,
-    /// credential_injector, compressor, dynamic_forward_proxy, router.
+    /// Reorders HTTP filters; entries are applied in order. Take care not to put a filter that can respond to requests
+    /// ahead of the filters that protect routes. The default order (each name is prefixed with `envoy.filters.http.`):
+    /// custom_response, health_check, fault, cors, csrf, header_mutation, ext_authz, api_key_auth, basic_auth, oauth2,
+    /// jwt_authn, stateful_session, buffer, lua, ext_proc, wasm, dynamic_modules, geoip, rbac, local_ratelimit,
+    /// ratelimit, bandwidth_limit, grpc_web, grpc_stats, credential_injector, compressor, dynamic_forward_proxy,
+    /// router.
     pub filter_order: Vec<FilterPosition>,
-    /// Client certificate, versions and ciphers for backends that are reached over TLS. Doesn't count for a Gateway
-    /// that has `spec.tls.backend`.
+    /// Client certificate, TLS versions and ciphers for TLS connections to backends. Ignored for a Gateway that sets
+    /// `spec.tls.backend`.
     #[serde(rename = "backendTLS")]
     pub backend_tls: Option<BackendTlsConfig>,
-    /// Over which IP versions clients reach the proxies: `IPv4`, `IPv6` or `DualStack`, which is both and needs a
-    /// cluster that has both. `IPv4` when absent.
+    /// IP families on which clients can reach the proxies: `IPv4`, `IPv6`, or `DualStack` for both, which requires a
+    /// dual-stack cluster. `IPv4` when absent.
     pub ip_family: Option<IpFamily>,
-    /// Tries rules in the order they are written, those of older routes first, instead of the most specific match
-    /// first. A general rule then hides those behind it. `false` when absent.
+    /// Matches rules in the order they are written, older routes first, instead of most specific match first. A general
+    /// rule then shadows the rules after it. `false` when absent.
     pub preserve_route_order: Option<bool>,
-    /// How Lua of EnvoyExtensionPolicies is checked: `Strict` by running it, `InsecureSyntax` by its
-    /// syntax alone, `Disabled` not at all. `Strict` when absent; use the others only where you trust everybody who
-    /// writes policies.
+    /// How Lua scripts in EnvoyExtensionPolicies are validated: `Strict` runs them, `InsecureSyntax` checks only the
+    /// syntax, `Disabled` skips validation. `Strict` when absent; use the others only if you trust all policy authors.
     pub lua_validation: Option<LuaValidation>,
-    /// Shared libraries that policies may use in Envoy. Their code can do all that the proxy can.
-    /// None when absent.
+    /// Shared libraries that policies may load into Envoy. Their code runs with the proxy's full privileges. None when
+    /// absent.
     #[schemars(length(max = 16), extend("x-kubernetes-list-map-keys" = ["name"], "x-kubernetes-list-type" = "map"))]
     pub dynamic_modules: Vec<DynamicModuleEntry>,
-    /// Databases that tell where a client is, for policies that ask for it.
+    /// IP geolocation databases, for policies that use the client's location.
     #[serde(rename = "geoIP")]
     pub geo_ip: Option<EnvoyProxyGeoIp>,
-    /// How this object meets the one of the GatewayClass and the agent's default: `Replace` takes their place;
-    /// `StrategicMerge` and `JSONMerge` change only what is set here, the first joining lists such as `env` by name,
-    /// the second replacing them. `Replace` when absent.
+    /// How this object is combined with the GatewayClass's EnvoyProxy and the agent's defaults. `Replace` overrides
+    /// them completely. `StrategicMerge` and `JSONMerge` override only the fields set here; the first merges lists such
+    /// as `env` by name, the second replaces them. `Replace` when absent.
     pub merge_type: Option<MergeType>,
 }
 
-/// What became of an EnvoyProxy.
+/// Status of an EnvoyProxy.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct EnvoyProxyStatus {
@@ -129,28 +130,28 @@ pub struct EnvoyProxyStatus {
     pub ancestors: Vec<EnvoyProxyAncestorStatus>,
 }
 
-/// What became of an EnvoyProxy for one GatewayClass or Gateway.
+/// Status of an EnvoyProxy for one GatewayClass or Gateway.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct EnvoyProxyAncestorStatus {
-    /// Whether the settings are accepted, and why not.
+    /// Whether the settings are accepted, and if not, why.
     #[schemars(extend("x-kubernetes-list-map-keys" = ["type"], "x-kubernetes-list-type" = "map"))]
     pub conditions: Vec<Condition>,
     /// The GatewayClass or Gateway.
     pub ancestor_ref: ParentReference,
 }
 
-/// How much the proxies log about themselves.
+/// Log levels of Envoy's own log.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ProxyLogging {
-    /// Log level of each component of Envoy, such as `http` or `upstream`, and of all others as `default`: `trace`,
-    /// `debug`, `info`, `warn`, `error`, `critical` or `off`. `warn` when absent.
+    /// Log level per Envoy component, such as `http` or `upstream`, with `default` for the rest: `trace`, `debug`,
+    /// `info`, `warn`, `error`, `critical` or `off`. `warn` when absent.
     #[schemars(extend("default" = {"default": "warn"}))]
     pub level: BTreeMap<String, LogLevel>,
 }
 
-/// What the proxies tell about themselves and the traffic.
+/// Logs, traces and metrics of the proxies.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ProxyTelemetry {
@@ -158,9 +159,10 @@ pub struct ProxyTelemetry {
     pub access_log: Option<ProxyAccessLog>,
     /// Sends spans of requests to a tracing system. No request is traced when absent.
     pub tracing: Option<ProxyTracing>,
-    /// What is counted, and who gets to know. Prometheus can read the usual metrics when absent.
+    /// Which metrics are collected, and how they are exported. When absent, the default metrics are exposed to
+    /// Prometheus.
     pub metrics: Option<ProxyMetrics>,
-    /// What `X-Request-ID` has to do with tracing.
+    /// How `X-Request-ID` is used for tracing.
     #[serde(rename = "requestID")]
     pub request_id: Option<RequestIdSettings>,
     /// Logs the results of active health checks. They aren't logged when absent.
@@ -175,30 +177,30 @@ string_enum! {
     }
 }
 
-/// Which backends have one cluster of Envoy for all routes.
+/// Which backends use a single Envoy cluster for all routes.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct MergeBackendsConfig {
-    /// Labels of the Services, ServiceImports and Backends it is done for. All when absent.
+    /// Label selector for the Services, ServiceImports and Backends to merge. All when absent.
     pub selector: Option<LabelSelector>,
 }
 
-/// How a proxy gets rid of its connections before it ends.
+/// How a proxy drains its connections before it exits.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ShutdownConfig {
     /// How long a proxy still passes health checks after it has begun to drain. `0s` when absent.
     pub health_check_failure_delay: Option<Duration>,
-    /// How long open connections may last before they are cut. `60s` when absent. The pod has 5 minutes more before it
-    /// is killed.
+    /// How long open connections may drain before they are closed. `60s` when absent. The pod is killed 5 minutes after
+    /// that at the latest.
     pub drain_timeout: Option<Duration>,
-    /// How long a proxy stays at least, even without connections, until everybody has learned that it leaves. `10s`
+    /// Minimum drain time, even with no open connections, so that news of the proxy's shutdown can propagate. `10s`
     /// when absent.
     pub min_drain_duration: Option<Duration>,
 }
 
 string_enum! {
-    /// Over which IP versions clients reach the proxies.
+    /// IP families on which clients can reach the proxies.
     pub closed enum IpFamily {
         Ipv4 = "IPv4",
         Ipv6 = "IPv6",
@@ -207,7 +209,7 @@ string_enum! {
 }
 
 string_enum! {
-    /// How thoroughly Lua is checked before proxies get it.
+    /// How thoroughly Lua is validated before it is sent to proxies.
     pub closed enum LuaValidation {
         Strict = "Strict",
         InsecureSyntax = "InsecureSyntax",
@@ -219,14 +221,14 @@ string_enum! {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct RequestIdSettings {
-    /// `Sample` decides by `X-Request-ID` which requests are traced, so that all proxies agree; `Pack` marks in it that
-    /// a request is; `PackAndSample` does both, `Disable` neither, which leaves the identifier as it came.
+    /// `Sample` bases the sampling decision on `X-Request-ID`, so that all proxies agree. `Pack` records in the ID that
+    /// the request is traced. `PackAndSample` does both; `Disable` does neither and leaves the ID unchanged.
     /// `PackAndSample` when absent.
     pub tracing: Option<RequestIdExtensionAction>,
 }
 
 string_enum! {
-    /// What `X-Request-ID` has to do with tracing.
+    /// How `X-Request-ID` is used for tracing.
     pub closed enum RequestIdExtensionAction {
         PackAndSample = "PackAndSample",
         Sample = "Sample",

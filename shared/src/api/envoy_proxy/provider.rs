@@ -13,13 +13,12 @@ use schemars::JsonSchema;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 pub struct EnvoyProxyProvider {
-    /// `Kubernetes` runs proxies as pods, `Host` as processes beside an agent that runs without a cluster. The agent
-    /// has to be of that kind, too.
+    /// `Kubernetes` runs proxies as pods; `Host` runs them as processes next to an agent that has no cluster. The type
+    /// must match the agent's own provider.
     pub r#type: EnvoyProxyProviderType,
-    /// Settings of the Deployment, the Service and the other objects the proxies are made of. Only for type
-    /// `Kubernetes`.
+    /// Settings of the proxies' Deployment, Service and other objects. Only for type `Kubernetes`.
     pub kubernetes: Option<EnvoyProxyKubernetesProvider>,
-    /// Settings of proxies on the agent's host. Required for type `Host`, if only as `{}`.
+    /// Settings of proxies on the agent's host. Required for type `Host`; `{}` is enough.
     pub host: Option<EnvoyProxyHostProvider>,
 }
 
@@ -31,7 +30,7 @@ string_enum! {
     }
 }
 
-/// The Kubernetes objects that proxies are made of.
+/// The Kubernetes objects that run and expose the proxies.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -47,25 +46,27 @@ string_enum! {
     ),
 ]))]
 pub struct EnvoyProxyKubernetesProvider {
-    /// The Deployment that runs the proxies. Excludes `envoyDaemonSet`. Made with its defaults when both are absent.
+    /// The Deployment that runs the proxies. Can't be combined with `envoyDaemonSet`. When both are absent, a default
+    /// Deployment is created.
     pub envoy_deployment: Option<KubernetesDeploymentSpec>,
-    /// Runs a proxy on each node, by a DaemonSet instead of a Deployment. Excludes `envoyDeployment` and `envoyHpa`.
+    /// Runs a proxy on each node, using a DaemonSet instead of a Deployment. Can't be combined with `envoyDeployment`
+    /// or `envoyHpa`.
     pub envoy_daemon_set: Option<KubernetesDaemonSetSpec>,
-    /// The Service by which clients reach the proxies.
+    /// The Service that exposes the proxies to clients.
     pub envoy_service: Option<KubernetesServiceSpec>,
-    /// Adds and removes proxies by load. `envoyDeployment.replicas` doesn't count then. No autoscaler when absent.
+    /// Scales the proxies with load; `envoyDeployment.replicas` is then ignored. No autoscaler when absent.
     pub envoy_hpa: Option<KubernetesHorizontalPodAutoscalerSpec>,
-    /// Has Envoy open the port of the listener itself. When absent or `false`, it opens ports below 1024 with 10000
-    /// added, which takes no privilege; clients don't see that.
+    /// Makes Envoy bind to the listener's port unchanged. When absent or `false`, 10000 is added to ports below 1024 so
+    /// that no privileges are needed; clients still use the listener's port.
     pub use_listener_port_as_container_port: Option<bool>,
-    /// Keeps some of the proxies running while nodes are emptied for maintenance. No such limit when absent.
+    /// A PodDisruptionBudget that keeps some proxies running during node drains. None when absent.
     #[serde(rename = "envoyPDB")]
     pub envoy_pdb: Option<KubernetesPodDisruptionBudgetSpec>,
     /// The ServiceAccount that the proxies run as.
     pub envoy_service_account: Option<KubernetesServiceAccountSpec>,
 }
 
-/// Settings of proxies that are processes on the agent's host.
+/// Settings of proxies that run as processes on the agent's host.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct EnvoyProxyHostProvider {
@@ -77,7 +78,7 @@ pub struct EnvoyProxyHostProvider {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct KubernetesServiceAccountSpec {
-    /// Name of the ServiceAccount. Made from that of the Gateway or GatewayClass when absent. Gateways with the same
-    /// one can get each other's private keys where proxies run in the namespace of their Gateway.
+    /// Name of the ServiceAccount. Derived from the Gateway or GatewayClass name when absent. When proxies run in their
+    /// Gateway's namespace, Gateways that share a ServiceAccount can obtain each other's private keys.
     pub name: Option<String>,
 }

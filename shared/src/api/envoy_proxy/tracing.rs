@@ -23,22 +23,24 @@ use std::collections::BTreeMap;
     rule("!(has(self.samplingRate) && has(self.samplingFraction))", "set samplingFraction or samplingRate, not both"),
 ]))]
 pub struct ProxyTracing {
-    /// Part of the requests that is traced, where nobody has decided about them before. All when absent. Excludes
-    /// `samplingRate`.
+    /// Fraction of requests to trace, among those without an earlier sampling decision. All when absent. Can't be
+    /// combined with `samplingRate`.
     pub sampling_fraction: Option<Fraction>,
-    /// Part of the requests that is traced because the client asks for it by `x-client-trace-id`. None when absent.
+    /// Fraction of requests to trace, among those where the client asks for tracing with `x-client-trace-id`. None when
+    /// absent.
     pub client_sampling_fraction: Option<Fraction>,
-    /// Part of the requests chosen by all other settings that is traced in the end: an upper limit. All when absent.
+    /// Upper limit on tracing: the fraction that is traced of the requests selected by all other settings. All when
+    /// absent.
     pub overall_sampling_fraction: Option<Fraction>,
-    /// Deprecated: use `tags`, which wins where both have a name. Tags of each span, by name.
+    /// Deprecated: use `tags`, which takes precedence for the same name. Tags added to each span, by name.
     pub custom_tags: BTreeMap<String, CustomTag>,
-    /// Tags of each span, by name. Envoy fills in commands such as `%REQ(X-TENANT)%`, and a percent sign is written
-    /// `%%`.
+    /// Tags added to each span, by name. Envoy expands command operators such as `%REQ(X-TENANT)%`; write `%%` for a
+    /// percent sign.
     pub tags: BTreeMap<String, String>,
-    /// Names of the spans. The tracing system's usual ones when absent.
+    /// Span names. The tracing system's defaults when absent.
     pub span_name: Option<TracingSpanName>,
-    /// Percentage of the requests that is traced, where nobody has decided about them before. 100 when absent. Excludes
-    /// `samplingFraction`.
+    /// Percentage of requests to trace, among those without an earlier sampling decision. 100 when absent. Can't be
+    /// combined with `samplingFraction`.
     #[schemars(range(max = 100))]
     pub sampling_rate: Option<u32>,
     /// The tracing system that gets the spans.
@@ -58,20 +60,21 @@ pub struct ProxyTracing {
 pub struct TracingProvider {
     /// Can't be set here: use `backendRefs`.
     pub backend_ref: Option<BackendObjectReference>,
-    /// The Service or Backend that takes the spans.
+    /// The Service or Backend that receives the spans.
     #[schemars(length(max = 16))]
     pub backend_refs: Vec<EnvoyBackendRef>,
-    /// How proxies connect to it, such as timeouts and limits. Envoy's defaults when absent.
+    /// Settings for the proxies' connections to the tracing system, such as timeouts and limits. Envoy's defaults when
+    /// absent.
     pub backend_settings: Option<ClusterSettings>,
-    /// What the tracing system understands: `OpenTelemetry` (over gRPC), `Zipkin` (version 2, JSON) or `Datadog`.
+    /// The tracing system's protocol: `OpenTelemetry` (over gRPC), `Zipkin` (version 2, JSON) or `Datadog`.
     #[schemars(extend("default" = "OpenTelemetry"))]
     pub r#type: TracingProviderType,
-    /// Deprecated: use `backendRefs`. Name or address of the tracing system, where `backendRefs` is absent.
+    /// Deprecated: use `backendRefs`. Name or address of the tracing system, used if `backendRefs` is absent.
     pub host: Option<String>,
     /// Deprecated: use `backendRefs`. Port of `host`; 4317 when absent.
     #[schemars(range(min = 0), extend("default" = 4317))]
     pub port: Option<i32>,
-    /// Name that spans are filed under. `NAME.NAMESPACE` of the Gateway when absent, or the GatewayClass's name where
+    /// Service name reported with the spans. When absent, the Gateway's `NAME.NAMESPACE`, or the GatewayClass's name if
     /// its Gateways are merged. Has no effect with `Zipkin`.
     #[schemars(extend("x-kubernetes-validations" = [
         rule(r#"self != """#, "serviceName must not be empty: leave it out"),
@@ -84,7 +87,7 @@ pub struct TracingProvider {
 }
 
 string_enum! {
-    /// What a tracing system understands.
+    /// A tracing system's protocol.
     pub closed enum TracingProviderType {
         OpenTelemetry = "OpenTelemetry",
         Zipkin = "Zipkin",
@@ -92,12 +95,12 @@ string_enum! {
     }
 }
 
-/// A tag of spans, and where its value comes from.
+/// A span tag and the source of its value.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 pub struct CustomTag {
-    /// Where the value comes from, which has to be set in the field of that name: `Literal`, `Environment` (a variable
-    /// of the proxy) or `RequestHeader`.
+    /// Source of the value: `Literal`, `Environment` (an environment variable of the proxy) or `RequestHeader`. The
+    /// field of the same name must be set.
     #[schemars(extend("default" = "Literal"))]
     pub r#type: CustomTagType,
     /// The value of a tag of type `Literal`.
@@ -117,7 +120,7 @@ string_enum! {
     }
 }
 
-/// Names of spans. Envoy fills in commands such as `%REQ(:METHOD)%`, and a percent sign is written `%%`.
+/// Span names. Envoy expands command operators such as `%REQ(:METHOD)%`; write `%%` for a percent sign.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TracingSpanName {
@@ -131,9 +134,9 @@ pub struct TracingSpanName {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct ZipkinTracingProvider {
-    /// Gives new traces identifiers of 128 bits instead of 64. `false` when absent.
+    /// Uses 128-bit instead of 64-bit IDs for new traces. `false` when absent.
     pub enable128_bit_trace_id: Option<bool>,
-    /// Gives the proxy's span an identifier of its own, instead of the one of the client's span. `false` when absent.
+    /// Gives the proxy's span its own ID instead of sharing the ID of the client's span. `false` when absent.
     pub disable_shared_span_context: Option<bool>,
 }
 
@@ -141,16 +144,16 @@ pub struct ZipkinTracingProvider {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct OpenTelemetryTracingProvider {
-    /// Headers of each request to the collector, such as a token. A percent sign is written `%%`.
+    /// Headers added to each request to the collector, such as a token. Write `%%` for a percent sign.
     #[schemars(length(min = 1, max = 32))]
     pub headers: Vec<HttpHeader>,
-    /// Attributes that say where the spans come from, such as `deployment.environment`.
+    /// Attributes that identify the source of the spans, such as `deployment.environment`.
     pub resource_attributes: BTreeMap<String, String>,
-    /// Decides which requests are traced, in place of `samplingRate` and `samplingFraction`.
+    /// Decides which requests are traced. Overrides `samplingRate` and `samplingFraction`.
     pub sampler: Option<OtelSampler>,
 }
 
-/// A value that is always the same.
+/// A constant value.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LiteralCustomTag {
@@ -164,7 +167,7 @@ pub struct LiteralCustomTag {
 pub struct EnvironmentCustomTag {
     /// Name of the variable.
     pub name: String,
-    /// Value where there is no such variable. Without one, spans don't have the tag then.
+    /// Value to use if the variable is not set. When absent, the tag is omitted in that case.
     pub default_value: Option<String>,
 }
 
@@ -174,7 +177,7 @@ pub struct EnvironmentCustomTag {
 pub struct RequestHeaderCustomTag {
     /// Name of the header.
     pub name: String,
-    /// Value where the request has no such header. Without one, its spans don't have the tag.
+    /// Value to use if the request lacks the header. When absent, the tag is omitted in that case.
     pub default_value: Option<String>,
 }
 
@@ -189,11 +192,11 @@ pub struct RequestHeaderCustomTag {
     ),
 ]))]
 pub struct OtelSampler {
-    /// `AlwaysOn` traces all requests, `AlwaysOff` none, `TraceIdRatio` the part that `samplingPercentage` says. With
-    /// `ParentBased` before these, requests that come with a trace are traced when their sender does so.
+    /// `AlwaysOn` traces all requests, `AlwaysOff` none, and `TraceIdRatio` the fraction in `samplingPercentage`. With
+    /// the `ParentBased` prefix, requests that are already part of a trace follow the caller's sampling decision.
     #[schemars(extend("default" = "AlwaysOn"))]
     pub r#type: OtelSamplerType,
-    /// Part of the requests for the types with `TraceIdRatio`. All when absent.
+    /// Fraction of requests to trace, for the `TraceIdRatio` types. All when absent.
     pub sampling_percentage: Option<Fraction>,
 }
 
@@ -209,22 +212,24 @@ string_enum! {
     }
 }
 
-/// Which requests of a route are traced. It counts where the EnvoyProxy has `telemetry.tracing`.
+/// Which requests of a route are traced. Applies only if the EnvoyProxy sets `telemetry.tracing`.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct Tracing {
-    /// Part of the requests that is traced, where nobody has decided about them before. All when absent, whatever the
-    /// EnvoyProxy says.
+    /// Fraction of requests to trace, among those without an earlier sampling decision. All when absent, regardless of
+    /// the EnvoyProxy's setting.
     pub sampling_fraction: Option<Fraction>,
-    /// Part of the requests that is traced because the client asks for it by `x-client-trace-id`. None when absent.
+    /// Fraction of requests to trace, among those where the client asks for tracing with `x-client-trace-id`. None when
+    /// absent.
     pub client_sampling_fraction: Option<Fraction>,
-    /// Part of the requests chosen by all other settings that is traced in the end: an upper limit. All when absent.
+    /// Upper limit on tracing: the fraction that is traced of the requests selected by all other settings. All when
+    /// absent.
     pub overall_sampling_fraction: Option<Fraction>,
-    /// Deprecated: use `tags`, which wins where both have a name. Tags of each span, by name.
+    /// Deprecated: use `tags`, which takes precedence for the same name. Tags added to each span, by name.
     pub custom_tags: BTreeMap<String, CustomTag>,
-    /// Tags of each span, by name, beside those of the EnvoyProxy. Envoy fills in commands such as `%REQ(X-TENANT)%`,
-    /// and a percent sign is written `%%`.
+    /// Tags added to each span, by name, on top of the EnvoyProxy's tags. Envoy expands command operators such as
+    /// `%REQ(X-TENANT)%`; write `%%` for a percent sign.
     pub tags: BTreeMap<String, String>,
-    /// Names of the spans, in place of those of the EnvoyProxy.
+    /// Span names. They override the EnvoyProxy's.
     pub span_name: Option<TracingSpanName>,
 }

@@ -1,4 +1,4 @@
-//! What a BackendTLSPolicy asks for: whom the certificates of a backend have to be for, and who may have signed them.
+//! The BackendTLSPolicy spec: the names that a backend's certificate must match, and the CAs to trust.
 
 #![expect(
     missing_docs,
@@ -18,7 +18,7 @@ use crate::api::schema::string_enum::string_enum;
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BackendTlsPolicySpec {
-    /// Read for every policy alike ([`Written::targets`](crate::api::written::Written)).
+    /// Parsed the same way for every policy kind ([`Written::targets`](crate::api::written::Written)).
     #[serde(default)]
     pub target_refs: Vec<Value>,
     #[serde(default)]
@@ -41,7 +41,7 @@ pub struct BackendTlsPolicyValidation {
     pub subject_alt_names: Vec<SubjectAltName>,
 }
 
-/// A name that a certificate may be for.
+/// A subject alternative name that a certificate may match.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SubjectAltName {
@@ -53,7 +53,7 @@ pub struct SubjectAltName {
 }
 
 string_enum! {
-    /// What kind of name.
+    /// Type of a subject alternative name.
     pub closed enum SubjectAltNameType {
         Hostname = "Hostname",
         Uri = "URI",

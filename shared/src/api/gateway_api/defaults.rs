@@ -1,6 +1,7 @@
-//! What an object of the Gateway API means where it says nothing: the `default:` entries of the CRDs.
+//! Defaults for Gateway API objects: the `default:` entries of the CRDs.
 //!
-//! An API server fills these in; a file never met one. So objects stay as written, and these methods tell what counts.
+//! The API server fills these in, but objects read from files lack them. So objects are kept as written, and these
+//! methods return the effective values.
 
 use crate::api::gateway_api::fraction::Fraction;
 use crate::api::gateway_api::gateway::listener::{AllowedRoutes, FromNamespaces};
@@ -84,7 +85,7 @@ impl HttpPathMatch {
         self.r#type.as_ref().unwrap_or(&PathMatchType::PathPrefix)
     }
 
-    /// What it is compared with; `/` when absent.
+    /// The value to match; `/` when absent.
     #[must_use]
     pub fn value(&self) -> &str {
         self.value.as_deref().unwrap_or("/")
@@ -116,7 +117,7 @@ impl HttpRequestRedirectFilter {
 }
 
 impl Fraction {
-    /// What the numerator is a part of; 100 when absent.
+    /// The denominator; 100 when absent.
     #[must_use]
     pub fn denominator(&self) -> i32 {
         self.denominator.unwrap_or(100)
@@ -124,7 +125,7 @@ impl Fraction {
 }
 
 impl ListenerTlsConfig {
-    /// Whether TLS ends at the listener; it does when absent.
+    /// The TLS mode; `Terminate` when absent.
     #[must_use]
     pub fn mode(&self) -> &TlsModeType {
         self.mode.as_ref().unwrap_or(&TlsModeType::Terminate)

@@ -3,15 +3,15 @@
 use crate::api::schema::rules::PROPER_FRACTION;
 use schemars::JsonSchema;
 
-/// A part of the requests: `numerator` of `denominator`.
+/// A fraction of requests: `numerator` out of `denominator`.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [PROPER_FRACTION]))]
 pub struct Fraction {
-    /// How many are meant, of as many as `denominator` says.
+    /// The count out of `denominator`.
     #[schemars(range(min = 0))]
     pub numerator: i32,
-    /// How many there are in all. 100 when absent, so that `numerator` is in percent.
+    /// The total that `numerator` is relative to. 100 when absent, which makes `numerator` a percentage.
     #[schemars(range(min = 1), extend("default" = 100))]
     pub denominator: Option<i32>,
 }

@@ -12,13 +12,13 @@ pub struct GatewayClass {
     /// Name, labels and annotations.
     #[serde(default)]
     pub metadata: ObjectMeta,
-    /// Who runs Gateways of this class, and how.
+    /// The controller and parameters for Gateways of this class.
     pub spec: GatewayClassSpec,
-    /// What became of it.
+    /// Status of the class.
     pub status: Option<GatewayClassStatus>,
 }
 
-/// Who runs Gateways of a class and with which parameters.
+/// The controller and parameters for Gateways of a class.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GatewayClassSpec {
@@ -26,17 +26,17 @@ pub struct GatewayClassSpec {
     pub controller_name: String,
     /// EnvoyProxy with settings for all Gateways of this class.
     pub parameters_ref: Option<ParametersReference>,
-    /// What the class is for, in words for people.
+    /// Human-readable description of the class.
     pub description: Option<String>,
 }
 
-/// What the controller says about a class.
+/// Status of a GatewayClass.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GatewayClassStatus {
     /// Whether the controller accepts the class (`Accepted`).
     pub conditions: Vec<Condition>,
-    /// What of the Gateway API the controller can do.
+    /// Gateway API features that the controller supports.
     pub supported_features: Vec<SupportedFeature>,
 }
 
@@ -44,7 +44,7 @@ pub struct GatewayClassStatus {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SupportedFeature {
-    /// Name of the feature, as the Gateway API has it.
+    /// The feature's name in the Gateway API.
     pub name: String,
 }
 

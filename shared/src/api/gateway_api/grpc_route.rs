@@ -1,27 +1,27 @@
-//! The GRPCRoute kind: an HTTPRoute whose matches are about gRPC calls.
+//! The GRPCRoute kind: like an HTTPRoute, but it matches gRPC calls.
 
 use crate::api::gateway_api::http_route::{HttpHeaderMatch, RequestRoute};
 use crate::api::kubernetes::metadata::object;
 use crate::api::schema::string_enum::string_enum;
 
-/// Rules for gRPC calls of some hostnames on some parents.
+/// Routing rules for gRPC calls, with the hostnames and parents they apply to.
 pub type GrpcRoute = RequestRoute<GrpcRouteMatch>;
 
 /// Conditions on a call that must all hold.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GrpcRouteMatch {
-    /// What is called. When absent, any service and method.
+    /// Condition on the service and method. When absent, any.
     pub method: Option<GrpcMethodMatch>,
     /// Conditions on headers.
     pub headers: Vec<HttpHeaderMatch>,
 }
 
-/// A condition on what is called.
+/// A condition on the gRPC service and method.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GrpcMethodMatch {
-    /// `Exact` (the default) compares names as they are, `RegularExpression` takes them for expressions (RE2).
+    /// `Exact` (the default) compares names literally; `RegularExpression` treats them as RE2 patterns.
     pub r#type: Option<GrpcMethodMatchType>,
     /// Name of the service with its package, such as `shop.Cart`. When absent, any.
     pub service: Option<String>,

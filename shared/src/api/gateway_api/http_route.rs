@@ -11,56 +11,56 @@ use crate::api::schema::string_enum::string_enum;
 use serde::Deserialize;
 use serde::Serialize;
 
-/// Rules for HTTP requests of some hostnames on some parents.
+/// Routing rules for HTTP requests, with the hostnames and parents they apply to.
 pub type HttpRoute = RequestRoute<HttpRouteMatch>;
 
 /// A rule of an HTTPRoute.
 pub type HttpRouteRule = RequestRouteRule<HttpRouteMatch>;
 
-/// Rules for requests that are told apart by `M`: HTTPRoutes and GRPCRoutes are alike in everything else.
+/// A route with matches of type `M`, which is the only difference between HTTPRoutes and GRPCRoutes.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", bound(deserialize = "M: Default + Deserialize<'de>"))]
 pub struct RequestRoute<M> {
     /// Name, namespace, labels and annotations.
     #[serde(default)]
     pub metadata: ObjectMeta,
-    /// What the route asks for.
+    /// The route's configuration.
     pub spec: RequestRouteSpec<M>,
-    /// What became of it, at each parent.
+    /// Status of the route for each parent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status: Option<RouteStatus>,
 }
 
-/// What such a route asks for.
+/// The `spec` of an HTTPRoute or GRPCRoute.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RequestRouteSpec<M> {
     /// Gateways or listeners that the route attaches to.
     pub parent_refs: Vec<ParentReference>,
-    /// Attaches the route to default Gateways, too. Without effect here: name the parents.
+    /// Also attaches the route to default Gateways. Has no effect here: name the parents.
     pub use_default_gateways: Option<GatewayDefaultScope>,
-    /// Hosts whose requests the route takes, such as `shop.example.com` or `*.example.com`. When absent, those of the
-    /// listener.
+    /// Hostnames that the route serves, such as `shop.example.com` or `*.example.com`. When absent, the listener's
+    /// hostnames.
     pub hostnames: Vec<String>,
-    /// What happens to the requests. The rule with the most specific match counts.
+    /// Routing rules. The rule with the most specific match wins.
     pub rules: Vec<RequestRouteRule<M>>,
 }
 
-/// Matches, and what happens to the requests that match. Only an HTTPRoute may have time-outs and retries.
+/// Matches, and how matching requests are handled. Only an HTTPRoute may have timeouts and retries.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RequestRouteRule<M> {
-    /// Name of the rule, by which policies can be attached to it.
+    /// Name of the rule, which policies can use to target it.
     pub name: Option<String>,
     /// Requests the rule is for: one match is enough. When absent, all.
     pub matches: Vec<M>,
-    /// Changes to requests and responses, and answers without a backend.
+    /// Filters that modify requests and responses, or respond without a backend.
     pub filters: Vec<HttpRouteRuleFilter>,
-    /// Backends that share the requests by their weights.
+    /// Backends that requests are split across, by weight.
     pub backend_refs: Vec<HttpBackendRef>,
     /// How long requests may take.
     pub timeouts: Option<Box<HttpRouteTimeouts>>,
-    /// When a request is sent to the backend again. When absent, it isn't, unless a BackendTrafficPolicy says so.
+    /// When requests are retried. No retries when absent, unless a BackendTrafficPolicy configures them.
     pub retry: Option<Box<HttpRouteRetry>>,
     /// Keeps the requests of a client on one endpoint.
     pub session_persistence: Option<Box<SessionPersistence>>,
@@ -84,11 +84,11 @@ pub struct HttpRouteMatch {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HttpHeaderMatch {
-    /// `Exact` (the default) compares the value as it is, `RegularExpression` takes it for an expression (RE2).
+    /// `Exact` (the default) compares the value literally; `RegularExpression` treats it as an RE2 pattern.
     pub r#type: Option<HeaderMatchType>,
-    /// Name of the header, in any case.
+    /// Name of the header, case-insensitive.
     pub name: String,
-    /// Value the header has.
+    /// Value to match.
     pub value: String,
 }
 
@@ -96,11 +96,11 @@ pub struct HttpHeaderMatch {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HttpQueryParamMatch {
-    /// `Exact` (the default) compares the value as it is, `RegularExpression` takes it for an expression (RE2).
+    /// `Exact` (the default) compares the value literally; `RegularExpression` treats it as an RE2 pattern.
     pub r#type: Option<QueryParamMatchType>,
     /// Name of the parameter.
     pub name: String,
-    /// Value the parameter has.
+    /// Value to match.
     pub value: String,
 }
 
@@ -114,9 +114,10 @@ pub struct HttpBackendRef {
     pub kind: Option<String>,
     /// Name of the backend.
     pub name: String,
-    /// Namespace of the backend. That of the route when absent; another one has to allow it by a ReferenceGrant.
+    /// Namespace of the backend. The route's namespace when absent; any other must allow the reference with a
+    /// ReferenceGrant.
     pub namespace: Option<String>,
-    /// Port of the Service, not that of its pods.
+    /// Port of the Service, not the target port of its pods.
     pub port: Option<i32>,
     /// Its share of the requests, in proportion to the other weights. 1 when absent; 0 for none.
     pub weight: Option<i32>,
@@ -124,14 +125,14 @@ pub struct HttpBackendRef {
     pub filters: Vec<HttpRouteRuleFilter>,
 }
 
-/// Time-outs of a rule.
+/// Timeouts of a rule.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HttpRouteTimeouts {
-    /// How long the client may have to wait for the whole response. `0s` for as long as it takes.
+    /// Timeout for the client to receive the whole response. `0s` disables it.
     pub request: Option<Duration>,
-    /// How long a backend may take for the response. With `retry` this holds for each attempt, and without it instead
-    /// of `request`.
+    /// Timeout for the backend's response. With `retry` it applies to each attempt; without `retry` it overrides
+    /// `request`.
     pub backend_request: Option<Duration>,
 }
 
@@ -139,11 +140,11 @@ pub struct HttpRouteTimeouts {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HttpRouteRetry {
-    /// Statuses of the backend after which the request is sent again. 503 when absent.
+    /// Backend status codes that trigger a retry. 503 when absent.
     pub codes: Vec<i64>,
-    /// How many times the request is sent again at most. 2 when absent.
+    /// Maximum number of retries. 2 when absent.
     pub attempts: Option<i64>,
-    /// How long to wait before the first repetition; later ones wait longer.
+    /// Backoff before the first retry; later retries wait longer.
     pub backoff: Option<Duration>,
 }
 
@@ -151,8 +152,8 @@ pub struct HttpRouteRetry {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HttpPathMatch {
-    /// `PathPrefix` (the default) also takes all paths below, `Exact` this one alone, and `RegularExpression` those
-    /// that fit the expression (RE2).
+    /// `PathPrefix` (the default) matches the path and everything below it, `Exact` only the path itself, and
+    /// `RegularExpression` paths that match an RE2 pattern.
     pub r#type: Option<PathMatchType>,
     /// The path or expression. `/` when absent.
     pub value: Option<String>,

@@ -10,11 +10,11 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::Serialize;
 
-/// A step requests or responses pass. Each filter sets one of many members, so they are kept apart from it.
+/// A filter applied to requests or responses. Each filter sets only one of many fields, so they are boxed.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 pub struct HttpRouteRuleFilter {
-    /// Which filter this is. The member of the same name has its settings.
+    /// Filter type. The field of the same name holds its settings.
     pub r#type: HttpRouteFilterType,
     /// Changes headers of the request to the backend.
     pub request_header_modifier: Option<Box<HttpHeaderFilter>>,
@@ -22,20 +22,21 @@ pub struct HttpRouteRuleFilter {
     pub response_header_modifier: Option<Box<HttpHeaderFilter>>,
     /// Sends copies of requests to another backend, too.
     pub request_mirror: Option<Box<HttpRequestMirrorFilter>>,
-    /// Sends the client elsewhere.
+    /// Redirects the client.
     pub request_redirect: Option<Box<HttpRequestRedirectFilter>>,
     /// Changes host and path of the request to the backend.
     pub url_rewrite: Option<Box<HttpUrlRewriteFilter>>,
-    /// Tells browsers which other sites may use the route from their pages.
+    /// CORS settings: which other origins browsers may allow to call the route.
     pub cors: Option<Box<HttpCorsFilter>>,
-    /// Asks a service about each request. Not served here, and requests get 500: use `extAuth` of a SecurityPolicy.
+    /// Authorizes each request with an external service. Not supported here, and requests get a 500: use `extAuth` in a
+    /// SecurityPolicy.
     pub external_auth: Option<Box<HttpExternalAuthFilter>>,
-    /// HTTPRouteFilter with a filter that the Gateway API doesn't have.
+    /// Reference to an HTTPRouteFilter, for filters that the Gateway API doesn't have.
     pub extension_ref: Option<Box<LocalObjectReference>>,
 }
 
 string_enum! {
-    /// Which filter this is; unknown ones make the rule invalid, not the object unreadable.
+    /// Filter type. An unknown type makes the rule invalid, but the object still parses.
     pub open enum HttpRouteFilterType {
         RequestHeaderModifier = "RequestHeaderModifier",
         ResponseHeaderModifier = "ResponseHeaderModifier",
@@ -48,20 +49,20 @@ string_enum! {
     }
 }
 
-/// Changes to headers, one for each.
+/// Changes to headers, at most one per header.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("!has(self.remove) || size(self.remove) == 0", "headers can't be removed here: use set or add"),
 ]))]
 pub struct HttpHeaderFilter {
-    /// Headers that get this value, whatever they had.
+    /// Headers to set, overwriting any existing value.
     #[schemars(length(max = 16), extend("x-kubernetes-list-map-keys" = ["name"], "x-kubernetes-list-type" = "map"))]
     pub set: Vec<HttpHeader>,
-    /// Headers that get this value besides those they had.
+    /// Headers to add, keeping any existing values.
     #[schemars(length(max = 16), extend("x-kubernetes-list-map-keys" = ["name"], "x-kubernetes-list-type" = "map"))]
     pub add: Vec<HttpHeader>,
-    /// Names of headers that are removed. Not for responses that no backend gives.
+    /// Names of headers to remove. Not for responses that don't come from a backend.
     #[schemars(length(max = 16), extend("x-kubernetes-list-type" = "set"))]
     pub remove: Vec<String>,
 }
@@ -73,12 +74,12 @@ pub struct HttpHeader {
     /// Name of the header.
     #[schemars(with = "HeaderName")]
     pub name: String,
-    /// Value of the header. Envoy fills in commands such as `%REQ(:path)%`, so a `%` of your own is written `%%`.
+    /// Value of the header. Envoy expands command operators such as `%REQ(:path)%`, so write `%%` for a percent sign.
     #[schemars(length(min = 1, max = 4096))]
     pub value: String,
 }
 
-/// Sends a copy of some requests elsewhere and ignores the answer.
+/// Sends a copy of some requests to another backend and ignores its responses.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HttpRequestMirrorFilter {
@@ -90,19 +91,19 @@ pub struct HttpRequestMirrorFilter {
     pub fraction: Option<Fraction>,
 }
 
-/// Answers with a redirect.
+/// Responds with a redirect.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HttpRequestRedirectFilter {
-    /// `http` or `https`. When absent, that of the request.
+    /// `http` or `https`. The request's scheme when absent.
     pub scheme: Option<String>,
-    /// Host to go to. When absent, that of the request.
+    /// Host to redirect to. The request's host when absent.
     pub hostname: Option<String>,
-    /// Path to go to. When absent, that of the request.
+    /// Path to redirect to. The request's path when absent.
     pub path: Option<HttpPathModifier>,
-    /// Port to go to. When absent, that of the scheme if one is set, or else that of the listener.
+    /// Port to redirect to. When absent, the default port of `scheme` if that is set, otherwise the listener's port.
     pub port: Option<i32>,
-    /// Status of the answer: 301, 302, 303, 307 or 308. 302 when absent. Browsers remember 301 and 308.
+    /// Status code: 301, 302, 303, 307 or 308. 302 when absent. Browsers cache 301 and 308.
     pub status_code: Option<i64>,
 }
 
@@ -110,48 +111,48 @@ pub struct HttpRequestRedirectFilter {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HttpUrlRewriteFilter {
-    /// Host the backend is asked for. When absent, that of the request.
+    /// Host sent to the backend. Unchanged when absent.
     pub hostname: Option<String>,
-    /// Path the backend is asked for. When absent, that of the request.
+    /// Path sent to the backend. Unchanged when absent.
     pub path: Option<HttpPathModifier>,
 }
 
-/// Answers cross-origin questions of browsers.
+/// Cross-origin resource sharing (CORS) settings.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HttpCorsFilter {
-    /// Sites whose pages may send requests, such as `https://shop.example.com`. `*` stands for anything.
+    /// Origins that may send requests, such as `https://shop.example.com`. `*` is a wildcard.
     pub allow_origins: Vec<String>,
-    /// Lets these pages send cookies and logins. Dangerous where every site is allowed. False when absent.
+    /// Lets these origins send cookies and other credentials. Dangerous if all origins are allowed. False when absent.
     pub allow_credentials: Option<bool>,
-    /// Methods these pages may use besides GET, HEAD and POST. `*` stands for all.
+    /// Methods these origins may use besides GET, HEAD and POST. `*` allows all.
     pub allow_methods: Vec<String>,
-    /// Headers these pages may set on requests. `*` stands for all.
+    /// Request headers these origins may set. `*` allows all.
     pub allow_headers: Vec<String>,
-    /// Headers of responses that scripts may read besides common ones. `*` stands for all.
+    /// Response headers that scripts may read besides the common ones. `*` allows all.
     pub expose_headers: Vec<String>,
-    /// How long browsers remember these rules, in seconds. 5 when absent.
+    /// How long browsers cache these rules, in seconds. 5 when absent.
     pub max_age: Option<i32>,
 }
 
-/// Asks another service whether a request may pass.
+/// Authorizes requests with an external service.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 pub struct HttpExternalAuthFilter {
-    /// What the service speaks: `GRPC` or `HTTP`.
+    /// The service's protocol: `GRPC` or `HTTP`.
     pub protocol: HttpRouteExternalAuthProtocol,
-    /// Where the service is.
+    /// The authorization service.
     pub backend_ref: BackendObjectReference,
-    /// Settings for a service that speaks gRPC.
+    /// Settings for a gRPC service.
     pub grpc: Option<GrpcAuthConfig>,
-    /// Settings for a service that speaks HTTP.
+    /// Settings for an HTTP service.
     pub http: Option<HttpAuthConfig>,
-    /// Sends the body to the service, too. When absent, it sees none.
+    /// Also sends the request body to the service. No body is sent when absent.
     pub forward_body: Option<ForwardBodyConfig>,
 }
 
 string_enum! {
-    /// How the authorization service is spoken to.
+    /// The authorization service's protocol.
     pub closed enum HttpRouteExternalAuthProtocol {
         Grpc = "GRPC",
         Http = "HTTP",
@@ -181,8 +182,8 @@ string_enum! {
     ),
 ]))]
 pub struct HttpPathModifier {
-    /// `ReplaceFullPath` puts another path in place of the whole one, `ReplacePrefixMatch` in place of the prefix that
-    /// the rule matched. Redirects in a `responseOverride` can only have the first.
+    /// `ReplaceFullPath` replaces the whole path; `ReplacePrefixMatch` replaces the prefix that the rule matched.
+    /// Redirects in a `responseOverride` support only `ReplaceFullPath`.
     pub r#type: HttpPathModifierType,
     /// The new path, with type `ReplaceFullPath`.
     #[schemars(length(max = 1024))]
@@ -200,23 +201,23 @@ string_enum! {
     }
 }
 
-/// Authorization by gRPC.
+/// Settings for a gRPC authorization service.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GrpcAuthConfig {
-    /// Headers of the request that the service sees. All when absent.
+    /// Request headers sent to the service. All when absent.
     pub allowed_headers: Vec<String>,
 }
 
-/// Authorization by HTTP.
+/// Settings for an HTTP authorization service.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HttpAuthConfig {
-    /// Put before the path of the request when the service is asked.
+    /// Prefix added to the request's path in calls to the service.
     pub path: Option<String>,
-    /// Headers of the request that the service sees besides `Host`, `Authorization` and the like.
+    /// Request headers sent to the service besides `Host`, `Authorization` and the like.
     pub allowed_headers: Vec<String>,
-    /// Headers of the service's answer that are put on the request to the backend. All when absent.
+    /// Headers of the service's response that are copied to the backend request. All when absent.
     pub allowed_response_headers: Vec<String>,
 }
 
@@ -224,6 +225,6 @@ pub struct HttpAuthConfig {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ForwardBodyConfig {
-    /// How much of the body is sent at most, in bytes. 0 for none.
+    /// Maximum number of body bytes to send. 0 sends none.
     pub max_size: Option<u16>,
 }

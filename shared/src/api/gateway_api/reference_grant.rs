@@ -1,4 +1,4 @@
-//! The ReferenceGrant kind: who may refer to objects of its namespace.
+//! The ReferenceGrant kind: permits references into its namespace.
 
 use crate::api::kubernetes::metadata::{ObjectMeta, object};
 use serde::Deserialize;
@@ -11,33 +11,33 @@ pub struct ReferenceGrant {
     /// Name, namespace, labels and annotations. The namespace is the one that may be referred to.
     #[serde(default)]
     pub metadata: ObjectMeta,
-    /// Who may refer to what.
+    /// The permitted references.
     pub spec: ReferenceGrantSpec,
 }
 
-/// Who may refer to what.
+/// The references that a ReferenceGrant permits.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ReferenceGrantSpec {
-    /// Who may refer: objects of any of these kinds and namespaces.
+    /// Permitted sources: objects of any of these kinds and namespaces.
     pub from: Vec<ReferenceGrantFrom>,
-    /// What may be referred to: any of these objects.
+    /// Permitted targets: any of these objects.
     pub to: Vec<ReferenceGrantTo>,
 }
 
-/// Who may refer.
+/// A permitted source of references.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ReferenceGrantFrom {
-    /// Group of the objects that refer.
+    /// Group of the referring objects.
     pub group: String,
-    /// Kind of the objects that refer, such as `HTTPRoute`.
+    /// Kind of the referring objects, such as `HTTPRoute`.
     pub kind: String,
-    /// Namespace of the objects that refer.
+    /// Namespace of the referring objects.
     pub namespace: String,
 }
 
-/// What may be referred to.
+/// A permitted target of references.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ReferenceGrantTo {
@@ -45,7 +45,7 @@ pub struct ReferenceGrantTo {
     pub group: String,
     /// Kind of the objects referred to, such as `Service`.
     pub kind: String,
-    /// Name of the only object that is meant. When absent, all of the kind.
+    /// Limits the grant to the object with this name. When absent, it covers all objects of the kind.
     pub name: Option<String>,
 }
 

@@ -20,21 +20,21 @@ pub struct ParentReference {
     /// Kind of the parent. `Gateway` when absent.
     #[schemars(with = "Kind", extend("default" = "Gateway"))]
     pub kind: Option<String>,
-    /// Namespace of the parent. When absent, that of the object which refers to it.
+    /// Namespace of the parent. The referring object's namespace when absent.
     #[schemars(with = "NamespaceName")]
     pub namespace: Option<String>,
     /// Name of the parent.
     #[schemars(with = "ObjectName")]
     pub name: String,
-    /// Name of one of its listeners. When absent, all are meant.
+    /// Name of one of the parent's listeners. All listeners when absent.
     #[schemars(with = "DnsName")]
     pub section_name: Option<String>,
-    /// Port of the listeners that are meant. When absent, any.
+    /// Selects the parent's listeners on this port. Any port when absent.
     #[schemars(range(min = 1, max = 65535))]
     pub port: Option<i32>,
 }
 
-/// A Secret, or something that stands in for one.
+/// A reference to a Secret, or to another object used in its place.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct SecretObjectReference {
@@ -47,13 +47,13 @@ pub struct SecretObjectReference {
     /// Name of the object.
     #[schemars(with = "ObjectName")]
     pub name: String,
-    /// Namespace of the object. When absent, that of the one which refers to it; another one has to allow it by a
+    /// Namespace of the object. The referring object's namespace when absent; any other must allow the reference with a
     /// ReferenceGrant.
     #[schemars(with = "NamespaceName")]
     pub namespace: Option<String>,
 }
 
-/// A Service, Backend or other object that takes requests.
+/// A reference to a Service, Backend or other object that receives requests.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [SERVICE_NEEDS_PORT]))]
@@ -67,11 +67,11 @@ pub struct BackendObjectReference {
     /// Name of the backend.
     #[schemars(with = "ObjectName")]
     pub name: String,
-    /// Namespace of the backend. When absent, that of the object which refers to it; another one has to allow it by a
-    /// ReferenceGrant.
+    /// Namespace of the backend. The referring object's namespace when absent; any other must allow the reference with
+    /// a ReferenceGrant.
     #[schemars(with = "NamespaceName")]
     pub namespace: Option<String>,
-    /// Port of the backend; of a Service its own, not that of its pods. A Service needs it.
+    /// Port of the backend. Required for a Service, where it is the Service's port, not the target port of its pods.
     #[schemars(range(min = 1, max = 65535))]
     pub port: Option<i32>,
 }
@@ -86,9 +86,10 @@ pub struct BackendRef {
     pub kind: Option<String>,
     /// Name of the backend.
     pub name: String,
-    /// Namespace of the backend. That of the route when absent; another one has to allow it by a ReferenceGrant.
+    /// Namespace of the backend. The route's namespace when absent; any other must allow the reference with a
+    /// ReferenceGrant.
     pub namespace: Option<String>,
-    /// Port of the Service, not that of its pods.
+    /// Port of the Service, not the target port of its pods.
     pub port: Option<i32>,
     /// Its share of the traffic, in proportion to the other weights. 1 when absent; 0 for none.
     pub weight: Option<i32>,
@@ -99,7 +100,7 @@ pub struct BackendRef {
 #[serde(rename_all = "camelCase")]
 pub struct LocalObjectReference {
     /// Group of the object. Empty for the core group.
-    // The API server has it; in files it may be missing.
+    // Always set in objects from the API server; files may omit it.
     #[serde(default)]
     #[schemars(!default, with = "Group")]
     pub group: String,
@@ -121,7 +122,7 @@ pub struct ObjectReference {
     pub kind: String,
     /// Name of the object.
     pub name: String,
-    /// Namespace of the object. When absent, that of the one which refers to it; another one has to allow it by a
+    /// Namespace of the object. The referring object's namespace when absent; any other must allow the reference with a
     /// ReferenceGrant.
     pub namespace: Option<String>,
 }

@@ -1,9 +1,9 @@
-//! The status Routes carry: one entry a parent and controller.
+//! Route status: one entry per parent and controller.
 
 use crate::api::gateway_api::references::ParentReference;
 use crate::api::kubernetes::condition::Condition;
 
-/// What controllers say about a Route.
+/// Status of a Route, as reported by controllers.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RouteStatus {
@@ -11,7 +11,7 @@ pub struct RouteStatus {
     pub parents: Vec<RouteParentStatus>,
 }
 
-/// What one controller says about a Route at one parent.
+/// Status of a Route for one parent, as reported by one controller.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RouteParentStatus {
@@ -19,6 +19,6 @@ pub struct RouteParentStatus {
     pub parent_ref: ParentReference,
     /// Name of the controller that wrote the entry.
     pub controller_name: String,
-    /// How the route is doing there, such as `Accepted` and `ResolvedRefs`.
+    /// The route's conditions for this parent, such as `Accepted` and `ResolvedRefs`.
     pub conditions: Vec<Condition>,
 }

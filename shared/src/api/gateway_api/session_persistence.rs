@@ -7,9 +7,9 @@ use crate::api::schema::string_enum::string_enum;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SessionPersistence {
-    /// Name of the cookie or header. When absent, one is made from the route's name.
+    /// Name of the cookie or header. Derived from the route's name when absent.
     pub session_name: Option<String>,
-    /// How long the session lasts. Here it only counts for cookies that are `Permanent`.
+    /// How long the session lasts. Here it applies only to `Permanent` cookies.
     pub absolute_timeout: Option<Duration>,
     /// What carries the session: `Cookie` (the default) or `Header`.
     pub r#type: Option<SessionPersistenceType>,
@@ -29,7 +29,7 @@ string_enum! {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct CookieConfig {
-    /// `Session` (the default) for a cookie that goes when the browser closes, `Permanent` for one that lasts for
+    /// `Session` (the default) for a cookie that expires when the browser closes, `Permanent` for one that lasts for
     /// `absoluteTimeout`.
     pub lifetime_type: Option<CookieLifetimeType>,
 }

@@ -12,21 +12,21 @@ pub struct TcpRoute {
     /// Name, namespace, labels and annotations.
     #[serde(default)]
     pub metadata: ObjectMeta,
-    /// What the route asks for.
+    /// The route's configuration.
     pub spec: TcpRouteSpec,
-    /// What became of it, at each parent.
+    /// Status of the route for each parent.
     pub status: Option<RouteStatus>,
 }
 
-/// What a TCPRoute asks for.
+/// The `spec` of a TCPRoute.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TcpRouteSpec {
     /// Gateways or listeners that the route attaches to.
     pub parent_refs: Vec<ParentReference>,
-    /// Attaches the route to default Gateways, too. Without effect here: name the parents.
+    /// Also attaches the route to default Gateways. Has no effect here: name the parents.
     pub use_default_gateways: Option<GatewayDefaultScope>,
-    /// Where the connections go: one rule, since there is nothing to choose another by.
+    /// Where connections go. Only one rule, since rules have no matches to choose between them.
     pub rules: Vec<TcpRouteRule>,
 }
 
@@ -36,7 +36,7 @@ pub struct TcpRouteSpec {
 pub struct TcpRouteRule {
     /// Name of the rule.
     pub name: Option<String>,
-    /// Backends that share the connections by their weights.
+    /// Backends that connections are split across, by weight.
     pub backend_refs: Vec<BackendRef>,
 }
 

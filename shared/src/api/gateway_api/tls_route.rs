@@ -5,30 +5,30 @@ use crate::api::gateway_api::references::{BackendRef, ParentReference};
 use crate::api::gateway_api::route_status::RouteStatus;
 use crate::api::kubernetes::metadata::{ObjectMeta, object};
 
-/// Where TLS connections that ask for some server names go.
+/// Routes TLS connections by server name (SNI).
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TlsRoute {
     /// Name, namespace, labels and annotations.
     #[serde(default)]
     pub metadata: ObjectMeta,
-    /// What the route asks for.
+    /// The route's configuration.
     pub spec: TlsRouteSpec,
-    /// What became of it, at each parent.
+    /// Status of the route for each parent.
     pub status: Option<RouteStatus>,
 }
 
-/// What a TLSRoute asks for.
+/// The `spec` of a TLSRoute.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TlsRouteSpec {
     /// Gateways or listeners that the route attaches to.
     pub parent_refs: Vec<ParentReference>,
-    /// Attaches the route to default Gateways, too. Without effect here: name the parents.
+    /// Also attaches the route to default Gateways. Has no effect here: name the parents.
     pub use_default_gateways: Option<GatewayDefaultScope>,
-    /// Server names (SNI) whose connections the route takes, such as `shop.example.com` or `*.example.com`.
+    /// Server names (SNI) that the route serves, such as `shop.example.com` or `*.example.com`.
     pub hostnames: Vec<String>,
-    /// Where the connections go: the backends of all rules share them.
+    /// Where connections go. They are split across the backends of all rules.
     pub rules: Vec<TlsRouteRule>,
 }
 
@@ -38,7 +38,7 @@ pub struct TlsRouteSpec {
 pub struct TlsRouteRule {
     /// Name of the rule.
     pub name: Option<String>,
-    /// Backends that share the connections by their weights.
+    /// Backends that connections are split across, by weight.
     pub backend_refs: Vec<BackendRef>,
 }
 

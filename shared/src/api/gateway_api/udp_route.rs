@@ -12,21 +12,21 @@ pub struct UdpRoute {
     /// Name, namespace, labels and annotations.
     #[serde(default)]
     pub metadata: ObjectMeta,
-    /// What the route asks for.
+    /// The route's configuration.
     pub spec: UdpRouteSpec,
-    /// What became of it, at each parent.
+    /// Status of the route for each parent.
     pub status: Option<RouteStatus>,
 }
 
-/// What a UDPRoute asks for.
+/// The `spec` of a UDPRoute.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct UdpRouteSpec {
     /// Gateways or listeners that the route attaches to.
     pub parent_refs: Vec<ParentReference>,
-    /// Attaches the route to default Gateways, too. Without effect here: name the parents.
+    /// Also attaches the route to default Gateways. Has no effect here: name the parents.
     pub use_default_gateways: Option<GatewayDefaultScope>,
-    /// Where the datagrams go: one rule, since there is nothing to choose another by.
+    /// Where datagrams go. Only one rule, since rules have no matches to choose between them.
     pub rules: Vec<UdpRouteRule>,
 }
 
@@ -36,7 +36,7 @@ pub struct UdpRouteSpec {
 pub struct UdpRouteRule {
     /// Name of the rule.
     pub name: Option<String>,
-    /// Backends that share the datagrams by their weights.
+    /// Backends that datagrams are split across, by weight.
     pub backend_refs: Vec<BackendRef>,
 }
 

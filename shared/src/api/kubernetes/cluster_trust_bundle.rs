@@ -1,16 +1,16 @@
-//! The ClusterTrustBundle kind of the certificates group: authorities that everybody in the cluster may trust.
+//! The ClusterTrustBundle kind of the certificates group: CA certificates available to the whole cluster.
 
 use serde::{Deserialize, Serialize};
 
 use crate::api::kubernetes::metadata::{ObjectMeta, object};
 
-/// Certificates of authorities, in no namespace.
+/// A cluster-scoped bundle of CA certificates.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ClusterTrustBundle {
     /// Metadata.
     #[serde(default)]
     pub metadata: ObjectMeta,
-    /// What it holds.
+    /// The signer and the certificates.
     pub spec: ClusterTrustBundleSpec,
 }
 
@@ -18,9 +18,9 @@ pub struct ClusterTrustBundle {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClusterTrustBundleSpec {
-    /// Whose signatures it is about.
+    /// Name of the signer that the bundle belongs to.
     pub signer_name: Option<String>,
-    /// Certificates in PEM form, one after the other.
+    /// Concatenated PEM certificates.
     pub trust_bundle: String,
 }
 

@@ -14,28 +14,28 @@ string_enum! {
     }
 }
 
-/// Something that does or does not hold for an object, with the reason.
+/// One aspect of an object's status: whether it is true, and why.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema)]
 pub struct Condition {
-    /// What may hold, such as `Accepted`.
+    /// The aspect that is reported, such as `Accepted`.
     #[schemars(length(max = 316))]
     #[schemars(regex(
         pattern = r"^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$"
     ))]
     pub r#type: String,
-    /// Whether it does.
+    /// Whether the condition is true.
     pub status: ConditionStatus,
-    /// Generation of the object the condition speaks of.
+    /// The object's generation that the condition was computed from.
     #[schemars(range(min = 0))]
     pub observed_generation: Option<i64>,
-    /// When `status` last changed; the writer of statuses fills it in.
+    /// When `status` last changed. Set when the status is written.
     #[schemars(!default, !skip_serializing_if)]
     pub last_transition_time: Option<Timestamp>,
-    /// Why, in one CamelCase word.
+    /// The reason for the status, as one CamelCase word.
     #[schemars(length(min = 1, max = 1024), regex(pattern = "^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$"))]
     pub reason: String,
-    /// Why, in words.
+    /// A human-readable explanation of the status.
     #[serde(default)]
     #[schemars(!default, length(max = 32768))]
     pub message: String,

@@ -17,14 +17,14 @@ pub struct ConfigMap {
     pub data: BTreeMap<String, String>,
     /// Bytes, in base64 in a manifest.
     pub binary_data: BTreeMap<String, ByteString>,
-    /// Whether it can still change.
+    /// Whether the data is immutable.
     pub immutable: Option<bool>,
 }
 
 object!(ConfigMap);
 
 impl ConfigMap {
-    /// The bytes of a key, text or not.
+    /// The value of a key, from `data` or `binaryData`.
     #[must_use]
     pub fn value(&self, key: &str) -> Option<&[u8]> {
         match self.data.get(key) {

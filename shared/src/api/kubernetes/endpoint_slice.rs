@@ -15,7 +15,7 @@ pub const SERVICE_NAME_LABEL: &str = "kubernetes.io/service-name";
 pub const SERVICE_IMPORT_NAME_LABEL: &str = "multicluster.kubernetes.io/service-name";
 
 string_enum! {
-    /// What the addresses of a slice are.
+    /// The address type of a slice.
     pub open enum EndpointSliceAddressType {
         Ipv4 = "IPv4",
         Ipv6 = "IPv6",
@@ -30,18 +30,18 @@ pub struct EndpointSlice {
     /// Metadata; a label names the Service.
     #[serde(default)]
     pub metadata: ObjectMeta,
-    /// What the addresses are; IPv4 where it is left out.
+    /// The address type; IPv4 when absent.
     #[serde(default = "ipv4")]
     pub address_type: EndpointSliceAddressType,
     /// The endpoints.
     #[serde(default, deserialize_with = "null_is_empty", skip_serializing_if = "Vec::is_empty")]
     pub endpoints: Vec<Endpoint>,
-    /// The ports each of them has.
+    /// The ports that all of the endpoints share.
     #[serde(default, deserialize_with = "null_is_empty", skip_serializing_if = "Vec::is_empty")]
     pub ports: Vec<EndpointPort>,
 }
 
-/// One endpoint. There are many, so what nearly all of them have and nobody looks at is kept small.
+/// One endpoint. There are many, so common but unused fields are stored compactly.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Endpoint {
@@ -49,9 +49,9 @@ pub struct Endpoint {
     #[serde(default, deserialize_with = "null_is_empty")]
     #[serde_with(skip_apply)]
     pub addresses: Vec<String>,
-    /// Whether it takes requests, and whether it is going away.
+    /// Whether it is ready, and whether it is terminating.
     pub conditions: Option<EndpointConditions>,
-    /// Labels of its node, in slices of the first version.
+    /// Topology labels of its node, in slices from the earlier API version.
     pub deprecated_topology: Option<Box<BTreeMap<String, String>>>,
     /// Which zones and nodes should use it.
     pub hints: Option<Box<EndpointHints>>,

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use crate::api::kubernetes::labels::Labels;
 use crate::api::schema::string_enum::string_enum;
 
-/// All of its conditions must hold; without any it selects everything.
+/// A label selector. All of its conditions must hold; an empty selector matches everything.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema)]
 #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
@@ -44,7 +44,7 @@ string_enum! {
 }
 
 impl LabelSelector {
-    /// Whether these labels are selected. An unknown operator selects nothing; [`LabelSelector::fault`] tells.
+    /// Whether these labels match. An unknown operator matches nothing, and [`LabelSelector::fault`] reports it.
     #[must_use]
     pub fn matches(&self, labels: &Labels) -> bool {
         self.match_labels.iter().all(|(key, value)| labels.get(key) == Some(value.as_str()))

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Names with values, by name. It is made once and looked at often, so it takes no more memory than its text.
+/// Name-value pairs, sorted by name. Built once and read often, so it has no spare capacity.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Labels(Box<[(Box<str>, Box<str>)]>);
 
@@ -17,7 +17,7 @@ impl Labels {
         self.0.get(at).map(|(_, value)| &**value)
     }
 
-    /// Names and values, by name.
+    /// Names and values, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().map(|(name, value)| (&**name, &**value))
     }
@@ -30,7 +30,7 @@ impl Labels {
 }
 
 impl<K: Into<Box<str>>, V: Into<Box<str>>> FromIterator<(K, V)> for Labels {
-    /// Of the same name twice, the last value counts.
+    /// If a name is repeated, the last value wins.
     fn from_iter<I: IntoIterator<Item = (K, V)>>(labels: I) -> Self {
         let mut labels: Vec<(Box<str>, Box<str>)> =
             labels.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
@@ -53,7 +53,7 @@ impl<'de> Deserialize<'de> for Labels {
     }
 }
 
-/// Reads a mapping of text to text.
+/// Deserializes a map of strings to strings.
 struct Entries;
 
 impl<'de> Visitor<'de> for Entries {

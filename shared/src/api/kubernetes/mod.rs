@@ -1,4 +1,4 @@
-//! What objects of Kubernetes have in common, and those of its own kinds that matter here.
+//! Types common to all Kubernetes objects, and the built-in kinds that we use.
 
 pub mod cluster_trust_bundle;
 pub mod condition;

@@ -1,4 +1,4 @@
-//! The Namespace kind of the core group: its labels decide who may attach.
+//! The Namespace kind of the core group: its labels decide which routes and ListenerSets may attach.
 
 use k8s_openapi::api::core::v1::{NamespaceSpec, NamespaceStatus};
 
@@ -11,9 +11,9 @@ pub struct Namespace {
     /// Metadata with the labels.
     #[serde(default)]
     pub metadata: ObjectMeta,
-    /// What holds its end up.
+    /// Finalizers that block its deletion.
     pub spec: Option<NamespaceSpec>,
-    /// Whether it is going away.
+    /// Whether it is terminating.
     pub status: Option<NamespaceStatus>,
 }
 

@@ -1,28 +1,28 @@
-//! Amounts as Kubernetes writes them: `512Mi`, `100m`, `65536`.
+//! Kubernetes quantities: `512Mi`, `100m`, `65536`.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// An amount, as its author wrote it. Manifests may give a bare number.
+/// A quantity, kept as written. Manifests may give a bare number.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize)]
 pub struct Quantity(pub String);
 
 impl Quantity {
-    /// The amount in whole units, rounded up as Kubernetes does; `None` where the text is no amount or too big.
+    /// The value, rounded up to a whole number as Kubernetes does; `None` if it is invalid or too large.
     #[must_use]
     pub fn value(&self) -> Option<i64> {
         let (whole, rest) = self.parts()?;
         whole.checked_add(i64::from(rest > 0))
     }
 
-    /// The amount, if it is one of whole units.
+    /// The value, if it is a whole number.
     #[must_use]
     pub fn whole(&self) -> Option<i64> {
         self.parts().filter(|(_, rest)| *rest == 0).map(|(whole, _)| whole)
     }
 
-    /// Whole units, and whether anything is left.
+    /// The whole part and the remainder.
     fn parts(&self) -> Option<(i64, i128)> {
         let text = self.0.trim();
         let number_end =

@@ -10,7 +10,7 @@ use crate::api::kubernetes::metadata::{ObjectMeta, object};
 /// Type of Secrets with a certificate and its key.
 pub const TLS_SECRET_TYPE: &str = "kubernetes.io/tls";
 
-/// Bytes by key, to be kept from view.
+/// Confidential bytes by key.
 #[apply(serde_object!)]
 #[derive(Clone, Default, PartialEq)]
 pub struct Secret {
@@ -19,13 +19,13 @@ pub struct Secret {
     pub metadata: ObjectMeta,
     /// What the keys mean, such as `kubernetes.io/tls`.
     pub r#type: Option<String>,
-    /// Values, in base64 in a manifest. Ask [`Secret::value`], which knows `stringData` as well.
+    /// Values, base64-encoded in a manifest. Use [`Secret::value`], which also checks `stringData`.
     pub data: BTreeMap<String, ByteString>,
     /// Values written as text; they win over `data`.
     pub string_data: BTreeMap<String, String>,
-    /// Whether it can still change.
+    /// Whether the data is immutable.
     pub immutable: Option<bool>,
-    /// Whether it comes from an archive that has public halves in the place of private keys. Nobody can write that.
+    /// Whether it comes from a redacted archive, where public keys replace private keys. Can't be set in a manifest.
     #[serde(skip)]
     pub redacted: bool,
 }

@@ -22,11 +22,11 @@ pub struct Service {
     pub status: Option<Box<ServiceStatus>>,
 }
 
-/// What a Service is. There are many, so what is seldom set or looked at is kept small.
+/// The `spec` of a Service. There are many, so rarely set or read fields are stored compactly.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ServiceSpec {
-    /// What it is: ClusterIP where it is left out.
+    /// The Service type; ClusterIP when absent.
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
     pub type_: Option<String>,
     /// Its address in the cluster; `None` for a headless one.
@@ -50,40 +50,40 @@ pub struct ServiceSpec {
     /// Which endpoints are preferred.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub traffic_distribution: Option<Box<str>>,
-    /// The host elsewhere that it is a name for.
+    /// The external host that an ExternalName Service is an alias for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub external_name: Option<Box<str>>,
     /// Addresses outside the cluster.
     #[serde(rename = "externalIPs", skip_serializing_if = "Option::is_none")]
     pub external_ips: Option<Box<[String]>>,
-    /// Which endpoints outside traffic goes to.
+    /// Which endpoints external traffic goes to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub external_traffic_policy: Option<Box<str>>,
-    /// Which endpoints traffic of the cluster goes to.
+    /// Which endpoints in-cluster traffic goes to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub internal_traffic_policy: Option<Box<str>>,
-    /// Whether endpoints count before they are ready.
+    /// Whether endpoints are published before they are ready.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub publish_not_ready_addresses: Option<bool>,
     /// Whether a client stays with an endpoint.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub session_affinity: Option<Box<str>>,
-    /// How long it does.
+    /// How long session affinity lasts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub session_affinity_config: Option<Box<SessionAffinityConfig>>,
-    /// Whether a load balancer needs ports of the nodes.
+    /// Whether node ports are allocated for a load balancer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub allocate_load_balancer_node_ports: Option<bool>,
-    /// The port load balancers ask for health.
+    /// The node port for load balancer health checks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub health_check_node_port: Option<i32>,
-    /// Which implementation of load balancers is meant.
+    /// The load balancer implementation to use.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub load_balancer_class: Option<Box<str>>,
-    /// The address a load balancer is asked for.
+    /// The address requested from the load balancer.
     #[serde(rename = "loadBalancerIP", skip_serializing_if = "Option::is_none")]
     pub load_balancer_ip: Option<Box<str>>,
-    /// Whom a load balancer lets in.
+    /// Client address ranges that the load balancer allows.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub load_balancer_source_ranges: Option<Box<[String]>>,
 }
@@ -91,13 +91,13 @@ pub struct ServiceSpec {
 object!(Service);
 
 impl Service {
-    /// Whether it is only a name for a host elsewhere; such a Service is no backend.
+    /// Whether it is an ExternalName Service, which can't be used as a backend.
     #[must_use]
     pub fn is_external_name(&self) -> bool {
         self.spec.type_.as_deref() == Some("ExternalName")
     }
 
-    /// Its address in the cluster. One that is headless (`clusterIP: None`) has none, nor has one from a file that doesn't say it.
+    /// Its cluster IP. `None` if it is headless (`clusterIP: None`), or comes from a file that omits the address.
     #[must_use]
     pub fn cluster_ip(&self) -> Option<&str> {
         self.spec.cluster_ip.as_deref().filter(|text| text.parse::<IpAddr>().is_ok())

@@ -7,7 +7,7 @@ use crate::api::kubernetes::condition::Condition;
 use crate::api::kubernetes::metadata::{ObjectMeta, object};
 use crate::api::schema::string_enum::string_enum;
 
-/// A Service of the whole set of clusters.
+/// A multi-cluster Service.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ServiceImport {
     /// Metadata.
@@ -23,19 +23,19 @@ pub struct ServiceImport {
 
 object!(ServiceImport);
 
-/// Ports and addresses of a Service of the set.
+/// Ports and addresses of a multi-cluster Service.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ServiceImportSpec {
     /// Its ports.
     pub ports: Vec<ServiceImportPort>,
-    /// Its addresses, one a cluster set IP family.
+    /// Its cluster set IPs, one per IP family.
     pub ips: Vec<String>,
     /// Whether it has addresses of its own.
     pub r#type: Option<ServiceImportType>,
     /// Whether a client stays with an endpoint.
     pub session_affinity: Option<String>,
-    /// For how long.
+    /// How long session affinity lasts.
     pub session_affinity_config: Option<SessionAffinityConfig>,
     /// IP versions of the addresses.
     pub ip_families: Vec<String>,
@@ -45,7 +45,7 @@ pub struct ServiceImportSpec {
     pub traffic_distribution: Option<String>,
 }
 
-/// A port of a Service of the set.
+/// A port of a multi-cluster Service.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServiceImportPort {
@@ -55,19 +55,19 @@ pub struct ServiceImportPort {
     pub protocol: Option<String>,
     /// The application protocol.
     pub app_protocol: Option<String>,
-    /// The number.
+    /// The port number.
     pub port: i32,
 }
 
 string_enum! {
-    /// Whether a Service of the set has addresses of its own.
+    /// Whether a multi-cluster Service has its own addresses or is headless.
     pub open enum ServiceImportType {
         ClusterSetIp = "ClusterSetIP",
         Headless = "Headless",
     }
 }
 
-/// What is known about a Service of the set.
+/// Status of a multi-cluster Service.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServiceImportStatus {

@@ -1,4 +1,4 @@
-//! What policies of all kinds have in common: what they are attached to, and their status.
+//! Types common to all policy kinds: targets and status.
 
 pub mod status;
 pub mod target;

@@ -1,24 +1,23 @@
-//! The status policies carry: one entry an ancestor.
+//! The status of a policy: one entry per ancestor.
 
 use crate::api::gateway_api::references::ParentReference;
 use crate::api::kubernetes::condition::Condition;
 use schemars::JsonSchema;
 
-/// What became of a policy, for each object it concerns.
+/// Status of a policy for each object it affects.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct PolicyStatus {
-    /// What became of the policy at each Gateway it concerns. Each controller writes entries of its own. There is room
-    /// for 16.
+    /// Status of the policy for each Gateway it affects. Each controller writes its own entries. At most 16 entries.
     #[schemars(length(max = 16), !default, !skip_serializing_if, extend("x-kubernetes-list-type" = "atomic"))]
     pub ancestors: Vec<PolicyAncestorStatus>,
 }
 
-/// What became of a policy at one Gateway.
+/// Status of a policy for one Gateway.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct PolicyAncestorStatus {
-    /// The Gateway or other object that the entry is about, or the part of it.
+    /// The Gateway or other object, or the section of it, that this entry describes.
     pub ancestor_ref: ParentReference,
     /// Name of the controller that wrote the entry.
     #[serde(default)]
@@ -28,8 +27,8 @@ pub struct PolicyAncestorStatus {
     ))]
     #[schemars(!default)]
     pub controller_name: String,
-    /// `Accepted` tells whether the policy is in force, and if not, why. `Overridden` and `Merged` name other policies
-    /// that count instead or as well, `Warning` tells what else to know.
+    /// `Accepted` reports whether the policy is in effect, and if not, why. `Overridden` and `Merged` name other
+    /// policies that override it or are merged with it. `Warning` reports anything else that needs attention.
     #[schemars(length(min = 1, max = 8))]
     #[schemars(!default)]
     #[schemars(!skip_serializing_if)]

@@ -1,4 +1,4 @@
-//! What a policy is attached to: objects by name or by their labels.
+//! Policy targets, selected by name or by label.
 
 use crate::api::kubernetes::label_selector::LabelSelector;
 use crate::api::kubernetes::label_selector::LabelSelectorRequirement;
@@ -41,13 +41,13 @@ pub struct LocalPolicyTargetReferenceWithSectionName {
     /// Name of the object.
     #[schemars(with = "ObjectName")]
     pub name: String,
-    /// Name of the part the policy is for: a listener of a Gateway or ListenerSet, a rule of a route. All of the object
+    /// Name of the section to attach to: a listener of a Gateway or ListenerSet, or a rule of a route. The whole object
     /// when absent.
     #[schemars(with = "DnsName")]
     pub section_name: Option<String>,
 }
 
-/// Objects of a kind that have certain labels.
+/// Selects objects of a kind by their labels.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -57,17 +57,17 @@ pub struct LocalPolicyTargetReferenceWithSectionName {
     ),
 ]))]
 pub struct TargetSelector {
-    /// API group of the objects: `gateway.networking.k8s.io`, which it is when absent, too.
+    /// API group of the objects. Must be `gateway.networking.k8s.io`, which is the default.
     #[schemars(with = "Group", extend("default" = "gateway.networking.k8s.io"))]
     pub group: Option<String>,
     /// Kind of the objects, such as `Gateway` or `HTTPRoute`.
     #[schemars(with = "Kind")]
     pub kind: String,
-    /// Namespaces the objects are in. When absent, that of the policy. For others a ReferenceGrant there has to allow
-    /// it; objects without one are passed over.
+    /// Namespaces to select objects in. When absent, the policy's namespace. Objects in other namespaces are skipped
+    /// unless a ReferenceGrant there allows the reference.
     pub namespaces: Option<TargetSelectorNamespaces>,
-    /// Labels that an object must have, all of them. Without any conditions here and in `matchExpressions`, all objects
-    /// of the kind are meant.
+    /// Labels that an object must all have. If this and `matchExpressions` are both empty, all objects of the kind are
+    /// selected.
     pub match_labels: BTreeMap<String, String>,
     /// Further conditions on labels, all of which an object must meet.
     #[schemars(extend("x-kubernetes-list-type" = "atomic"))]
@@ -85,7 +85,7 @@ pub struct TargetSelectorNamespaces {
     /// those that `selector` matches.
     #[schemars(!default, !skip_serializing_if, extend("default" = "Same"))]
     pub from: Option<TargetNamespaceFrom>,
-    /// Labels of the namespaces, for `from: Selector`, which needs it.
+    /// Label selector for the namespaces. Required for `from: Selector`.
     pub selector: Option<LabelSelector>,
 }
 

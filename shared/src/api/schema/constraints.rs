@@ -1,6 +1,6 @@
-//! Forms of texts and numbers, for the schemas of fields that are plain text or numbers in Rust.
+//! Schema constraints for fields that are plain strings or numbers in Rust.
 //!
-//! `#[schemars(with = "Group")]` says that a field, optional or not, has the form of an API group.
+//! `#[schemars(with = "Group")]` gives a field, optional or not, the constraints of an API group.
 
 use std::borrow::Cow;
 
@@ -57,7 +57,7 @@ forms! {
         "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
     };
 
-    /// A name with the form of a DNS name: of a host without wildcard, or of a section of an object.
+    /// A name in DNS format: a hostname without wildcard, or a section name.
     DnsName = {
         "type": "string",
         "minLength": 1,
@@ -84,7 +84,7 @@ forms! {
     /// An HTTP status.
     HttpStatus = {"type": "integer", "minimum": 100, "maximum": 599};
 
-    /// An HTTP status that tells of an error.
+    /// An HTTP error status.
     ErrorStatus = {
         "type": "integer",
         "format": "int32",
@@ -124,7 +124,7 @@ forms! {
         )
     };
 
-    /// A web origin; `*` stands for all, or for a label of the host.
+    /// A web origin; `*` matches all origins, or a label of the host.
     Origin = {
         "type": "string",
         "minLength": 1,
@@ -133,7 +133,7 @@ forms! {
     };
 }
 
-/// An amount of bytes: a whole number, not 0.
+/// A size in bytes: a whole number, not 0.
 pub(crate) enum Bytes {}
 
 impl JsonSchema for Bytes {

@@ -1,4 +1,4 @@
-//! How types say what their fields may hold, for the definitions made from them.
+//! Schema constraints and validation rules for the CRDs generated from the API types.
 
 pub(super) mod constraints;
 pub(super) mod rules;

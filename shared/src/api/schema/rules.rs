@@ -1,17 +1,17 @@
-//! Rules between fields, in the Common Expression Language an API server evaluates.
+//! Cross-field validation rules in CEL, which the API server evaluates.
 
 use std::borrow::Cow;
 
 use serde::Serialize;
 
-/// A rule and what is said when it is broken.
+/// A validation rule and its error message.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Rule {
     message: Cow<'static, str>,
     rule: Cow<'static, str>,
 }
 
-/// `rule` must hold, or `message` tells what to do.
+/// A rule that fails with `message` unless `rule` holds.
 pub(crate) const fn rule(rule: &'static str, message: &'static str) -> Rule {
     Rule { message: Cow::Borrowed(message), rule: Cow::Borrowed(rule) }
 }
@@ -24,9 +24,10 @@ pub(crate) fn exactly_for(name: &str, field: &str) -> Rule {
     }
 }
 
-/// The rules of every policy for what it is attached to, then `more`.
+/// The target validation rules common to all policies, followed by `more`.
 ///
-/// It may be attached to `kinds`; to be merged with policies above it, to `merged` alone, where that is possible at all.
+/// The policy may target `kinds`. With `mergeType` it may target only `merged`, which is empty if the policy doesn't
+/// support merging.
 pub(crate) fn target_rules(kinds: &[&str], merged: &[&str], more: &[Rule]) -> Vec<Rule> {
     let (list, text) = (quoted(kinds), kinds.join(", "));
     let mut rules = vec![
@@ -72,18 +73,18 @@ fn quoted(kinds: &[&str]) -> String {
     kinds.iter().map(|kind| format!("'{kind}'")).collect::<Vec<_>>().join(", ")
 }
 
-/// A Service is reached at a port, other backends know their own.
+/// A reference to a Service needs a port; other backends define their own.
 pub(crate) const SERVICE_NEEDS_PORT: Rule =
     rule("(size(self.group) == 0 && self.kind == 'Service') ? has(self.port) : true", "a Service needs a port");
 
-/// `backendRef` is from before there were several.
+/// Rejects `backendRef`, which predates `backendRefs`.
 pub(crate) const ONLY_BACKEND_REFS: Rule =
     rule("!has(self.backendRef)", "backendRef doesn't work here: use backendRefs");
 
-/// There is a backend.
+/// Requires a backend.
 pub(crate) const SOME_BACKEND: Rule = rule("has(self.backendRef) || self.backendRefs.size() > 0", "set backendRefs");
 
-/// There is a backend, or a host as it was written before there were backends.
+/// Requires a backend, or the older `host` field.
 pub(crate) const SOME_BACKEND_OR_HOST: Rule = rule("has(self.host) || self.backendRefs.size() > 0", "set backendRefs");
 
 /// Kinds of backends requests are sent to.
@@ -93,7 +94,7 @@ pub(crate) const BACKEND_KINDS: Rule = rule(
     "backends must be of kind Service, ServiceImport or Backend",
 );
 
-/// Their groups.
+/// API groups of backends requests are sent to.
 pub(crate) const BACKEND_GROUPS: Rule = rule(
     r#"has(self.backendRefs) ? (self.backendRefs.all(f, f.group == "" || f.group == 'multicluster.x-k8s.io' || f.group == 'gateway.envoyproxy.io')) : true"#,
     "the group of backends must be the core group, multicluster.x-k8s.io or gateway.envoyproxy.io",
@@ -105,13 +106,13 @@ pub(crate) const TELEMETRY_KINDS: Rule = rule(
     "backends must be of kind Service or Backend",
 );
 
-/// Their groups.
+/// API groups of backends telemetry is sent to.
 pub(crate) const TELEMETRY_GROUPS: Rule = rule(
     r#"has(self.backendRefs) ? (self.backendRefs.all(f, f.group == "" || f.group == 'gateway.envoyproxy.io')) : true"#,
     "the group of backends must be the core group or gateway.envoyproxy.io",
 );
 
-/// Only some load balancers know beforehand which endpoint is next.
+/// Predictive preconnect needs a load balancer whose next endpoint can be predicted.
 pub(crate) const PRECONNECT_BALANCERS: Rule = rule(
     "!((has(self.connection) && has(self.connection.preconnect) && \
      has(self.connection.preconnect.predictivePercent)) && !(has(self.loadBalancer) && \
@@ -119,42 +120,42 @@ pub(crate) const PRECONNECT_BALANCERS: Rule = rule(
     "predictivePercent needs a load balancer of type Random or RoundRobin",
 );
 
-/// Fetches have one time-out for all tries.
+/// Fetches have a single timeout for all attempts.
 pub(crate) const NO_RETRY_TIMEOUT: Rule = rule(
     "has(self.backendSettings)? (has(self.backendSettings.retry)?(has(self.backendSettings.retry.perRetry)? \
      !has(self.backendSettings.retry.perRetry.timeout):true):true):true",
     "retries have no time-out of their own here: remove perRetry.timeout",
 );
 
-/// Fetches are tried again whatever the status.
+/// Fetches are retried regardless of the HTTP status.
 pub(crate) const NO_RETRY_STATUSES: Rule = rule(
     "has(self.backendSettings)? (has(self.backendSettings.retry)?(has(self.backendSettings.retry.retryOn)? \
      !has(self.backendSettings.retry.retryOn.httpStatusCodes):true):true):true",
     "retries don't depend on HTTP statuses here: remove retryOn.httpStatusCodes",
 );
 
-/// A value is given in one place.
+/// Requires exactly one of `inline` and `valueRef`, matching `type`.
 pub(crate) const INLINE_OR_VALUE_REF: Rule = rule(
     "(self.type == 'Inline' && has(self.inline) && !has(self.valueRef)) || \
      (self.type == 'ValueRef' && !has(self.inline) && has(self.valueRef))",
     "set inline with type Inline, or valueRef with type ValueRef, and not the other one",
 );
 
-/// There is nothing a policy could replace.
+/// Rejects `Replace` as a policy's merge type: there is nothing for it to replace.
 pub(crate) const MERGED_NOT_REPLACED: Rule =
     rule("self != 'Replace'", "a policy can be merged by StrategicMerge or JSONMerge, not by Replace");
 
-/// A part isn't more than the whole.
+/// A fraction must not exceed 1.
 pub(crate) const PROPER_FRACTION: Rule =
     rule("self.numerator <= self.denominator", "numerator must not be above denominator");
 
-/// TLS 1.3 has ciphers of its own.
+/// Rejects `ciphers` when the minimum version is TLS 1.3, which has its own ciphers.
 pub(crate) const CIPHERS_BELOW_TLS_1_3: Rule = rule(
     "has(self.minVersion) && self.minVersion == '1.3' ? !has(self.ciphers) : true",
     "ciphers have no effect on TLS 1.3, the lowest version allowed here: remove them",
 );
 
-/// A span of versions isn't empty.
+/// The minimum TLS version must not be above the maximum.
 pub(crate) const TLS_VERSIONS_IN_ORDER: Rule = rule(
     r#"has(self.minVersion) && has(self.maxVersion) ? {"Auto":0,"1.0":1,"1.1":2,"1.2":3,"1.3":4}[self.minVersion] <= {"1.0":1,"1.1":2,"1.2":3,"1.3":4,"Auto":5}[self.maxVersion] : !has(self.minVersion) && has(self.maxVersion) ? 3 <= {"1.0":1,"1.1":2,"1.2":3,"1.3":4,"Auto":5}[self.maxVersion] : true"#,
     "minVersion must not be above maxVersion",

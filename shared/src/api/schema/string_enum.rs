@@ -1,10 +1,11 @@
 //! The macro behind every enumeration of the API: variants, their spelling, serde and schema from one list.
 
-/// Defines an enumeration spelled as strings in manifests.
+/// Defines an enum that is written as strings in manifests.
 ///
-/// A `closed` one refuses other values and names the ones it knows. An `open` one keeps them as `Other`, for values the
-/// API wants handled as invalid rather than refused. Both offer `as_str`, `Display` and `From<&str>` or `FromStr`, and
-/// the schema of both lists the values: an API server knows its own version's.
+/// A `closed` enum rejects other values with an error that lists the valid ones. An `open` enum keeps them as `Other`,
+/// for values that the API wants reported as invalid instead of failing to parse. Both offer `as_str`, `Display` and
+/// `From<&str>` or `FromStr`. The schema of both lists the values, so the API server accepts those of its installed
+/// version.
 macro_rules! string_enum {
     ($(#[$meta:meta])* $vis:vis closed enum $name:ident { $($variant:ident = $text:literal,)+ }) => {
         $(#[$meta])*
@@ -96,7 +97,7 @@ macro_rules! string_enum {
 }
 pub(crate) use string_enum;
 
-/// A value a closed enumeration does not have.
+/// The error for a value that is not in a closed enum.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnknownValue {
     value: String,

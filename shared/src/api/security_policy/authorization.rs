@@ -1,4 +1,4 @@
-//! Who may do what: the pieces of authorization rules that the IR carries on.
+//! Authorization rules: the SecurityPolicy types that the IR reuses.
 
 use crate::api::gateway_api::http_route::HttpMethod;
 use crate::api::gateway_api::http_route::PathMatchType;
@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde::Serialize;
 
 string_enum! {
-    /// Whether a request is let in or refused.
+    /// Whether a request is allowed or denied.
     pub closed enum AuthorizationAction {
         Allow = "Allow",
         Deny = "Deny",
@@ -26,45 +26,46 @@ string_enum! {
     }
 }
 
-/// What a request does: all that is set must fit.
+/// The method and path of a request. All fields that are set must match.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("has(self.methods) || has(self.path)", "set methods, path or both"),
 ]))]
 pub struct Operation {
-    /// Methods the rule is about; the request has to use one of them. When absent, any fits.
+    /// Methods to match; the request must use one of them. When absent, any method matches.
     #[schemars(length(min = 1, max = 16))]
     pub methods: Vec<HttpMethod>,
-    /// Path the rule is about. When absent, any fits.
+    /// Path to match. When absent, any path matches.
     pub path: Option<PathMatch>,
 }
 
-/// A path, and how the one of a request is compared with it.
+/// A path, and how the request's path is matched against it.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct PathMatch {
-    /// `Exact` is for this path alone, `PathPrefix` (the default) also for all below it. `RegularExpression` (RE2) has
-    /// to fit the path together with its query: end it with `(\?.*)?`, or a `Deny` rule can be passed by with a `?`.
+    /// `Exact` matches only this path, `PathPrefix` (the default) also all paths below it. `RegularExpression` (RE2)
+    /// must match the path including its query string: end it with `(\?.*)?`, or clients can bypass a `Deny` rule by
+    /// appending `?`.
     #[schemars(extend("default" = "PathPrefix"))]
     pub r#type: Option<PathMatchType>,
     /// The path or regular expression. `/` when absent.
     #[serde(default)]
     #[schemars(length(max = 1024), extend("default" = "/"))]
     pub value: String,
-    /// Makes every path fit but this one. False when absent.
+    /// Inverts the match, so that every other path matches. False when absent.
     #[schemars(extend("default" = false))]
     pub invert: Option<bool>,
 }
 
-/// What the token of a client must hold.
+/// Claims and scopes that the client's JWT must have.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("(has(self.claims) || has(self.scopes))", "set claims, scopes or both"),
 ]))]
 pub struct JwtPrincipal {
-    /// Name of the provider in `jwt` of this policy that has checked the token.
+    /// Name of the provider, in this policy's `jwt`, that verified the token.
     #[schemars(length(min = 1, max = 253))]
     pub provider: String,
     /// Claims the token must have, all of them.
@@ -79,14 +80,14 @@ pub struct JwtPrincipal {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct JwtClaim {
-    /// Name of the claim. Dots lead into objects, as in `organization.team`.
+    /// Name of the claim. Use dots for nested claims, as in `organization.team`.
     #[schemars(with = "ObjectName")]
     pub name: String,
-    /// `String` (the default) for a claim with one value, `StringArray` for a list, where one item has to fit.
+    /// `String` (the default) for a claim with one value, `StringArray` for a list, of which one item must match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "String"))]
     pub value_type: Option<JwtClaimValueType>,
-    /// Values that fit. They are compared exactly, and one is enough.
+    /// Values to match. The claim must equal one of them exactly.
     #[serde(default)]
     #[schemars(length(min = 1, max = 128), !default)]
     pub values: Vec<String>,
@@ -96,16 +97,16 @@ pub struct JwtClaim {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AuthorizationHeaderMatch {
-    /// Name of the header, in any case.
+    /// Name of the header, case-insensitive.
     #[schemars(length(min = 1, max = 256))]
     pub name: String,
-    /// Values that fit. They are compared exactly, and one is enough.
+    /// Values to match. The header must equal one of them exactly.
     #[serde(default)]
     #[schemars(length(min = 1, max = 256), !default)]
     pub values: Vec<String>,
 }
 
-/// A place or network of clients: all that is set must fit.
+/// A client's location or network. All fields that are set must match.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -116,7 +117,7 @@ pub struct AuthorizationHeaderMatch {
     ),
 ]))]
 pub struct ClientIpGeoLocation {
-    /// Code of the country with two letters (ISO 3166-1), such as `DE`.
+    /// Two-letter country code (ISO 3166-1), such as `DE`.
     #[schemars(length(min = 2, max = 2), regex(pattern = "^[A-Za-z]{2}$"))]
     pub country: Option<String>,
     /// Code of the region within its country (ISO 3166-2), such as `BY` for Bavaria.
@@ -131,11 +132,11 @@ pub struct ClientIpGeoLocation {
     /// Name of the internet provider that the client's address belongs to.
     #[schemars(length(min = 1, max = 256))]
     pub isp: Option<String>,
-    /// Whether the client hides behind somebody else's address.
+    /// Matches on whether the client's address belongs to an anonymizing network.
     pub anonymous: Option<GeoIpAnonymousMatch>,
 }
 
-/// How a client hides behind somebody else's address: all that is set must fit.
+/// Types of anonymizing network. All fields that are set must match.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -145,52 +146,54 @@ pub struct ClientIpGeoLocation {
     ),
 ]))]
 pub struct GeoIpAnonymousMatch {
-    /// `true` fits clients that hide in any way, `false` those that don't.
+    /// `true` matches addresses of any anonymizing network, `false` all others.
     pub is_anonymous: Option<bool>,
-    /// `true` fits addresses of VPNs, `false` all others.
+    /// `true` matches addresses of VPNs, `false` all others.
     #[serde(rename = "isVPN")]
     pub is_vpn: Option<bool>,
-    /// `true` fits addresses of hosting providers, `false` all others.
+    /// `true` matches addresses of hosting providers, `false` all others.
     pub is_hosting: Option<bool>,
-    /// `true` fits exits of the Tor network, `false` all other addresses.
+    /// `true` matches Tor exit nodes, `false` all other addresses.
     pub is_tor: Option<bool>,
-    /// `true` fits addresses of public proxies, `false` all others.
+    /// `true` matches addresses of public proxies, `false` all others.
     pub is_proxy: Option<bool>,
 }
 
-/// Rules about who may do what.
+/// Rules that allow or deny requests.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct Authorization {
-    /// Rules in order: the first that fits a request decides, and the others don't matter.
+    /// Rules, evaluated in order. The first one that matches a request decides, and the rest are ignored.
     pub rules: Vec<AuthorizationRule>,
-    /// What happens to requests that no rule fits: `Allow` or `Deny`. `Deny` when absent.
+    /// Action for requests that match no rule: `Allow` or `Deny`. `Deny` when absent.
     pub default_action: Option<AuthorizationAction>,
 }
 
-/// A rule: all that is set must fit.
+/// An authorization rule. All conditions that are set must match.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("has(self.principal) || has(self.cel)", "set principal, cel or both"),
 ]))]
 pub struct AuthorizationRule {
-    /// Name of the rule in Envoy's configuration. When absent, it is made from the policy's name and the rule's place.
+    /// Name of the rule in Envoy's configuration. When absent, it is generated from the policy's name and the rule's
+    /// index.
     #[schemars(with = "ObjectName")]
     pub name: Option<String>,
-    /// What happens to requests that fit: `Allow` lets them in, `Deny` refuses them with 403.
+    /// Action for matching requests: `Allow` lets them through, `Deny` rejects them with 403.
     pub action: AuthorizationAction,
-    /// What the request does. When absent, anything fits. Not for TCPRoutes.
+    /// Methods and path to match. When absent, any request matches. Not for TCPRoutes.
     pub operation: Option<Operation>,
-    /// Who sends the request. When absent, everybody fits.
+    /// Clients to match. When absent, any client matches.
     pub principal: Option<Principal>,
-    /// Expression in CEL about Envoy's attributes that has to be true, such as `request.headers['x-team'] == 'blue'`.
-    /// One that fails doesn't fit, so a `Deny` rule lets the request through then. Not for TCPRoutes.
+    /// CEL expression over Envoy's attributes that must be true, such as `request.headers['x-team'] == 'blue'`. An
+    /// expression that fails to evaluate doesn't match, so a `Deny` rule then lets the request through. Not for
+    /// TCPRoutes.
     #[schemars(length(min = 1, max = 4096))]
     pub cel: Option<String>,
 }
 
-/// Who sends a request: all that is set must fit.
+/// The client that sends a request. All fields that are set must match.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -200,20 +203,20 @@ pub struct AuthorizationRule {
     ),
 ]))]
 pub struct Principal {
-    /// Ranges of addresses, such as `10.0.0.0/8`; the client's has to be in one of them. Behind a load balancer that
-    /// can be the balancer's own address, unless `clientIPDetection` or `proxyProtocol` of a ClientTrafficPolicy says
-    /// how to find the client's.
+    /// Address ranges, such as `10.0.0.0/8`. The client's address must be in one of them. Behind a load balancer, the
+    /// proxy may see the load balancer's address instead, unless a ClientTrafficPolicy sets `clientIPDetection` or
+    /// `proxyProtocol`.
     #[schemars(with = "Vec<Cidr>", length(min = 1))]
     #[serde(rename = "clientCIDRs")]
     pub client_cid_rs: Vec<String>,
-    /// What the client's token holds. Needs `jwt` in the same policy. Not for TCPRoutes.
+    /// Claims and scopes that the client's JWT must have. Needs `jwt` in the same policy. Not for TCPRoutes.
     pub jwt: Option<JwtPrincipal>,
-    /// Headers the request must have, all of them. Clients can send any header they like: rely only on those that
-    /// something trusted in front sets or removes. Not for TCPRoutes.
+    /// Headers that the request must all have. Clients can send any header, so rely only on headers that a trusted
+    /// component in front sets or removes. Not for TCPRoutes.
     #[schemars(length(min = 1, max = 256))]
     pub headers: Vec<AuthorizationHeaderMatch>,
-    /// Places and networks by the client's address, of which one has to fit. Needs databases in `geoIP` of the
-    /// EnvoyProxy, and `clientIPDetection` in a ClientTrafficPolicy. Not for TCPRoutes.
+    /// Locations and networks, looked up from the client's address. One of them must match. Needs databases in `geoIP`
+    /// of the EnvoyProxy, and `clientIPDetection` in a ClientTrafficPolicy. Not for TCPRoutes.
     #[schemars(length(min = 1))]
     #[serde(rename = "clientIPGeoLocations")]
     pub client_ip_geo_locations: Vec<ClientIpGeoLocation>,

@@ -1,4 +1,4 @@
-//! Authorization by another service in SecurityPolicy.
+//! External authorization in SecurityPolicy.
 
 use crate::api::backend::cluster_settings::ClusterSettings;
 use crate::api::backend::cluster_settings::EnvoyBackendRef;
@@ -17,7 +17,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::Serialize;
 
-/// A service that decides about requests: set `grpc` or `http`.
+/// An external service that authorizes requests. Set `grpc` or `http`.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -25,39 +25,39 @@ use serde::Serialize;
     rule("(has(self.grpc) && !has(self.http)) || (!has(self.grpc) && has(self.http))", "set grpc or http, not both"),
 ]))]
 pub struct ExtAuth {
-    /// The service, if it speaks gRPC: the API `envoy.service.auth.v3.Authorization`.
+    /// A gRPC authorization service. It must implement `envoy.service.auth.v3.Authorization`.
     pub grpc: Option<GrpcExtAuthService>,
-    /// The service, if it speaks HTTP. Its status 200 lets a request pass, 5xx means that it failed, and any other
-    /// answer goes to the client.
+    /// An HTTP authorization service. Status 200 allows the request, 5xx counts as a failure of the service, and any
+    /// other response is returned to the client.
     pub http: Option<HttpExtAuthService>,
-    /// Headers of the request that the service sees. When absent, a gRPC service sees all of them. An HTTP service sees
-    /// method, path, `Host`, `Authorization` and `Content-Length` in any case, and others only when they are named
+    /// Request headers to send to the service. When absent, a gRPC service gets all headers. An HTTP service always
+    /// gets the method, path, `Host`, `Authorization` and `Content-Length`, and other headers only if they are listed
     /// here.
     pub headers_to_ext_auth: Vec<String>,
-    /// Sends the body of the request to the service, too. When absent, it sees none.
+    /// Also sends the request body to the service. When absent, no body is sent.
     pub body_to_ext_auth: Option<BodyToExtAuth>,
     /// How long the service may take to answer. 10 seconds when absent.
     pub timeout: Option<Duration>,
-    /// Lets requests pass unchecked when the service fails or can't be reached, and also when there is something wrong
-    /// with `extAuth` itself. False when absent: they are refused.
+    /// Allows requests unchecked when the service fails or is unreachable, and also when `extAuth` itself is invalid.
+    /// False when absent: such requests are rejected.
     #[schemars(extend("default" = false))]
     pub fail_open: Option<bool>,
-    /// Chooses the route anew after the service has answered. Needed where routes match on headers that it sets. False
-    /// when absent.
+    /// Selects the route again after the service has responded. Needed when routes match on headers that the service
+    /// sets. False when absent.
     pub recompute_route: Option<bool>,
-    /// Tells the service which route the request takes, with name, namespace and annotations. Only gRPC services get
-    /// it. False when absent.
+    /// Sends the name, namespace and annotations of the matched route to the service. Only for gRPC services. False
+    /// when absent.
     pub include_route_metadata: Option<bool>,
-    /// More that the service is told with each request, and the backend isn't. Only gRPC services get it.
+    /// Extra values sent to the service with each request, but not to the backend. Only for gRPC services.
     #[schemars(extend("x-kubernetes-list-map-keys" = ["name"], "x-kubernetes-list-type" = "map"))]
     pub context_extensions: Vec<ContextExtension>,
-    /// Status that clients get when the service fails or can't be reached. 403 when absent. Without effect when
-    /// `failOpen` is set.
+    /// Status that clients get when the service fails or is unreachable. 403 when absent. Has no effect when `failOpen`
+    /// is set.
     #[schemars(with = "ErrorStatus")]
     pub status_on_error: Option<i32>,
 }
 
-/// A gRPC service that decides about requests.
+/// A gRPC service that authorizes requests.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -66,16 +66,16 @@ pub struct ExtAuth {
     BACKEND_GROUPS,
 ]))]
 pub struct GrpcExtAuthService {
-    /// Where the service is. Deprecated: use `backendRefs`.
+    /// The backend of the service. Deprecated: use `backendRefs`.
     pub backend_ref: Option<BackendObjectReference>,
-    /// Where the service is: Services, ServiceImports or Backends that share the requests.
+    /// Backends of the service: Services, ServiceImports or Backends to balance requests across.
     #[schemars(length(max = 16))]
     pub backend_refs: Vec<EnvoyBackendRef>,
     /// How the service is called: retries, load balancing, connections and so on.
     pub backend_settings: Option<ClusterSettings>,
 }
 
-/// An HTTP service that decides about requests.
+/// An HTTP service that authorizes requests.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -85,33 +85,33 @@ pub struct GrpcExtAuthService {
     rule("!(has(self.path) && has(self.pathOverride))", "set path or pathOverride, not both"),
 ]))]
 pub struct HttpExtAuthService {
-    /// Where the service is. Deprecated: use `backendRefs`.
+    /// The backend of the service. Deprecated: use `backendRefs`.
     pub backend_ref: Option<BackendObjectReference>,
-    /// Where the service is: Services, ServiceImports or Backends that share the requests.
+    /// Backends of the service: Services, ServiceImports or Backends to balance requests across.
     #[schemars(length(max = 16))]
     pub backend_refs: Vec<EnvoyBackendRef>,
     /// How the service is called: retries, load balancing, connections and so on.
     pub backend_settings: Option<ClusterSettings>,
-    /// Put before the path of the request when the service is asked: with `/check`, a request for `/cart` is asked
-    /// about at `/check/cart`. Not together with `pathOverride`.
+    /// Prefix for the path of the authorization request: with `/check`, a request for `/cart` is checked at
+    /// `/check/cart`. Can't be combined with `pathOverride`.
     pub path: Option<String>,
-    /// Path at which the service is asked about all requests, whatever their own. Not together with `path`.
+    /// Fixed path for all authorization requests, regardless of the original path. Can't be combined with `path`.
     pub path_override: Option<String>,
-    /// Headers of the service's answer that are put on the request to the backend, in place of those with the same
-    /// name. None when absent.
+    /// Headers to copy from the service's response to the request to the backend, replacing headers with the same name.
+    /// None when absent.
     pub headers_to_backend: Vec<String>,
 }
 
-/// How much of the body the service sees.
+/// How much of the request body is sent to the service.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BodyToExtAuth {
-    /// Longest body, in bytes. Requests with a longer one are refused with 413, even when `failOpen` is set.
+    /// Maximum body size, in bytes. Requests with a larger body are rejected with 413, even when `failOpen` is set.
     #[schemars(range(min = 1))]
     pub max_request_bytes: u32,
 }
 
-/// Something the service is told with each request.
+/// A named value sent to the service with each request.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -122,7 +122,7 @@ pub struct BodyToExtAuth {
     ),
 ]))]
 pub struct ContextExtension {
-    /// Name under which the service finds the value.
+    /// Name under which the value is sent.
     pub name: String,
     /// Where the value is: `Value` (the default) in `value`, `ValueRef` in the object that `valueRef` names.
     #[schemars(!default, !skip_serializing_if, extend("default" = "Value"))]
@@ -151,7 +151,7 @@ string_enum! {
     ),
 ]))]
 pub struct LocalObjectKeyReference {
-    /// Group of the object: empty, for both are in the core group.
+    /// API group of the object: empty, because ConfigMaps and Secrets are in the core group.
     #[schemars(with = "Group")]
     pub group: String,
     /// Kind of the object: `ConfigMap` or `Secret`.
@@ -160,6 +160,6 @@ pub struct LocalObjectKeyReference {
     /// Name of the object.
     #[schemars(with = "ObjectName")]
     pub name: String,
-    /// Name of the entry whose value is taken.
+    /// Key of the entry that holds the value.
     pub key: String,
 }

@@ -1,4 +1,4 @@
-//! JSON Web Tokens: where they are found and what becomes of their claims.
+//! JWT authentication: providers, token locations, and claims copied to headers.
 
 use crate::api::backend::cluster_settings::ClusterSettings;
 use crate::api::backend::cluster_settings::EnvoyBackendRef;
@@ -20,13 +20,13 @@ use serde::Serialize;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClaimToHeader {
-    /// Header the claim is put in. What the client itself sent there is replaced.
+    /// Header to copy the claim to. Any value that the client sent in it is replaced.
     pub header: String,
-    /// Name of the claim. Dots lead into objects, as in `organization.team`. Lists can't be sent.
+    /// Name of the claim. Use dots for nested claims, as in `organization.team`. Claims that are lists can't be copied.
     pub claim: String,
 }
 
-/// Where tokens are looked for: in all places that are set.
+/// Where to look for tokens. All locations that are set are searched.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct JwtExtractor {
@@ -44,12 +44,12 @@ pub struct JwtExtractor {
 pub struct JwtHeaderExtractor {
     /// Name of the header.
     pub name: String,
-    /// What stands before the token, with the blank after it, as in `Bearer `. When absent, the whole value is the
+    /// Text that precedes the token, including the trailing space, as in `Bearer `. When absent, the whole value is the
     /// token.
     pub value_prefix: Option<String>,
 }
 
-/// Clients known by a token.
+/// Authentication with JSON Web Tokens.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -59,13 +59,13 @@ pub struct JwtHeaderExtractor {
     ),
 ]))]
 pub struct Jwt {
-    /// Lets in requests without a token, too; those with a bad one still get 401. False when absent. Not together with
-    /// `failOpen`.
+    /// Also allows requests without a token; requests with an invalid one still get 401. False when absent. Can't be
+    /// combined with `failOpen`.
     pub optional: Option<bool>,
-    /// Lets in every request, with a bad token or none. Then nobody is kept out unless `authorization` asks for a
-    /// token. False when absent. Not together with `optional`.
+    /// Allows every request, even with an invalid or missing token. Nothing is then rejected unless `authorization`
+    /// requires a token. False when absent. Can't be combined with `optional`.
     pub fail_open: Option<bool>,
-    /// Who issues tokens. A token has to be good for one of them.
+    /// Token issuers. A token must be valid for one of them.
     #[schemars(length(min = 1, max = 16))]
     #[serde_with(skip_apply)]
     pub providers: Vec<JwtProvider>,
@@ -86,11 +86,12 @@ pub struct JwtProvider {
     /// Name of the provider, by which rules in `authorization` refer to it.
     #[schemars(with = "ObjectName")]
     pub name: String,
-    /// Value that tokens must have in their claim `iss`: a URL or an e-mail address. When absent, any will do.
+    /// Value that tokens must have in their `iss` claim: a URL or an e-mail address. When absent, any issuer is
+    /// accepted.
     #[schemars(length(max = 253))]
     pub issuer: Option<String>,
-    /// Values of which tokens must have one in their claim `aud`. When absent, any will do: also tokens that were meant
-    /// for another service.
+    /// Accepted audiences. A token must have one of them in its `aud` claim. When absent, any audience is accepted,
+    /// including tokens meant for another service.
     #[schemars(length(max = 8))]
     pub audiences: Vec<String>,
     /// Keys of the issuer that Envoy fetches from a URL.
@@ -101,10 +102,10 @@ pub struct JwtProvider {
     pub local_jwks: Option<LocalJwks>,
     /// Claims that the backend gets in headers.
     pub claim_to_headers: Vec<ClaimToHeader>,
-    /// Chooses the route anew once the token is checked. Needed where routes match on headers from `claimToHeaders`.
+    /// Selects the route again after the token is verified. Needed when routes match on headers from `claimToHeaders`.
     /// False when absent.
     pub recompute_route: Option<bool>,
-    /// Where requests have their token. When absent, in the header `Authorization` after `Bearer `, or in the query
+    /// Where to look for the token. When absent, in the `Authorization` header after `Bearer `, or in the query
     /// parameter `access_token`.
     pub extract_from: Option<JwtExtractor>,
 }
@@ -118,19 +119,19 @@ pub struct JwtProvider {
     NO_RETRY_STATUSES,
 ]))]
 pub struct RemoteJwks {
-    /// Doesn't work here: use `backendRefs`.
+    /// Not supported here: use `backendRefs`.
     pub backend_ref: Option<BackendObjectReference>,
-    /// Where the server with the keys is. When absent, it is the host in `uri`.
+    /// Backends that serve the keys. When absent, the host in `uri` is used.
     #[schemars(length(max = 16))]
     pub backend_refs: Vec<EnvoyBackendRef>,
-    /// How the server is called: time-outs, retries, connections and so on. Retries can't have `perRetry.timeout` nor
-    /// `retryOn.httpStatusCodes` here.
+    /// How the server is called: timeouts, retries, connections and so on. `perRetry.timeout` and
+    /// `retryOn.httpStatusCodes` aren't supported here.
     pub backend_settings: Option<ClusterSettings>,
-    /// URL of the issuer's JSON Web Key Set. The certificate of an `https` server has to come from a public authority,
-    /// unless the TLS settings of `backendRefs` name another.
+    /// URL of the issuer's JSON Web Key Set. An `https` server needs a certificate from a public CA, unless the TLS
+    /// settings of `backendRefs` name another CA.
     #[schemars(length(min = 1, max = 253))]
     pub uri: String,
-    /// How long keys are used before they are fetched again. 5 minutes when absent.
+    /// How long keys are cached before they are fetched again. 5 minutes when absent.
     #[schemars(extend("default" = "300s"))]
     pub cache_duration: Option<Duration>,
     /// How long to wait after a failed fetch before the next one. 1 second when absent.
@@ -147,7 +148,7 @@ pub struct LocalJwks {
     pub r#type: Option<LocalJwksType>,
     /// The JSON Web Key Set itself, as text.
     pub inline: Option<String>,
-    /// ConfigMap in the policy's namespace with the JSON Web Key Set in its entry `jwks`, or in the only one it has.
+    /// ConfigMap in the policy's namespace that holds the JSON Web Key Set under the key `jwks`, or under its only key.
     pub value_ref: Option<LocalObjectReference>,
 }
 

@@ -1,4 +1,4 @@
-//! The SecurityPolicy kind: who may send requests.
+//! The SecurityPolicy kind: authentication and authorization of requests.
 
 pub mod authorization;
 pub mod ext_auth;
@@ -26,7 +26,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::Serialize;
 
-/// Decides who may send requests to a Gateway, a listener or a route.
+/// Controls who may send requests to a Gateway, a listener or a route.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct SecurityPolicy {
@@ -34,13 +34,13 @@ pub struct SecurityPolicy {
     #[serde(default)]
     #[schemars(!default)]
     pub metadata: ObjectMeta,
-    /// What the policy is attached to and what it asks for. A request has to pass everything that is set.
+    /// The policy's targets and checks. A request must pass every check that is set.
     pub spec: SecurityPolicySpec,
-    /// What became of the policy, for each Gateway it concerns.
+    /// Status of the policy for each Gateway it affects.
     pub status: Option<PolicyStatus>,
 }
 
-/// What a SecurityPolicy is attached to and what it asks for.
+/// The targets and checks of a SecurityPolicy.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = target_rules(
@@ -57,50 +57,51 @@ pub struct SecurityPolicy {
 pub struct SecurityPolicySpec {
     /// The object the policy is attached to. Deprecated: use `targetRefs`.
     pub target_ref: Option<LocalPolicyTargetReferenceWithSectionName>,
-    /// Objects in the policy's namespace that it is attached to: Gateways, ListenerSets, HTTPRoutes, GRPCRoutes or
-    /// TCPRoutes. The policy closest to a request counts: one on a rule before one on its route, that before one on a
-    /// listener or Gateway.
+    /// Gateways, ListenerSets, HTTPRoutes, GRPCRoutes or TCPRoutes in the policy's namespace that it is attached to.
+    /// The most specific policy wins: one on a rule overrides one on its route, which overrides one on a listener or
+    /// Gateway.
     pub target_refs: Vec<LocalPolicyTargetReferenceWithSectionName>,
-    /// Attaches the policy to all objects of a kind that have certain labels.
+    /// Attaches the policy to all objects of a kind that match a label selector.
     pub target_selectors: Vec<TargetSelector>,
-    /// Merges this policy of a route with the closest one above it, on a listener or Gateway. When absent, the one
-    /// above doesn't count for the route. `JSONMerge` replaces lists as a whole, `StrategicMerge` joins
+    /// For a policy on a route: merges it with the closest parent policy, on a listener or Gateway. When absent, the
+    /// parent policy doesn't apply to the route. `JSONMerge` replaces whole lists; `StrategicMerge` merges
     /// `extAuth.contextExtensions` by name.
     #[schemars(with = "String", extend("x-kubernetes-validations" = [MERGED_NOT_REPLACED]))]
     pub merge_type: Option<MergeType>,
-    /// Lets in only requests with a known API key. Others get 401.
+    /// Requires a known API key. Requests without one get 401.
     pub api_key_auth: Option<ApiKeyAuth>,
-    /// Tells browsers which other sites may use the route from their pages. It keeps out nobody but such pages. A
-    /// `CORS` filter of the route counts instead.
+    /// Tells browsers which other origins may call the route from their pages. It doesn't restrict any other client. A
+    /// `CORS` filter on the route takes precedence.
     pub cors: Option<Cors>,
-    /// Refuses requests that change something (POST, PUT, PATCH, DELETE) with 403 when the page of another site made a
-    /// browser send them.
+    /// Rejects state-changing requests (POST, PUT, PATCH, DELETE) with 403 when a browser sends them from a page of
+    /// another origin.
     pub csrf: Option<Csrf>,
-    /// Lets in only requests with the name and password of a known user. Others get 401.
+    /// Requires the name and password of a known user. Requests without them get 401.
     pub basic_auth: Option<BasicAuth>,
-    /// Lets in only requests with a valid JSON Web Token. Others get 401.
+    /// Requires a valid JSON Web Token. Requests without one get 401.
     pub jwt: Option<Jwt>,
-    /// Sends people who aren't logged in to an OpenID Connect provider first. This is for browsers; see `denyRedirect`
-    /// and `passThroughAuthHeader` for other clients.
+    /// Redirects users who aren't logged in to an OpenID Connect provider. This is for browsers; see `denyRedirect` and
+    /// `passThroughAuthHeader` for other clients.
     pub oidc: Option<Oidc>,
-    /// Asks a service about each request, and refuses those it doesn't allow.
+    /// Checks each request with an external authorization service, and rejects those it doesn't allow.
     pub ext_auth: Option<ExtAuth>,
-    /// Rules about who may do what, checked after the client is known. On a TCPRoute this is the only part that can be
-    /// used, with nothing but `clientCIDRs`.
+    /// Rules that allow or deny requests, evaluated after authentication. On a TCPRoute, this is the only supported
+    /// check, and only with `clientCIDRs`.
     pub authorization: Option<Authorization>,
 }
 
-/// Clients known by an API key.
+/// Authentication with API keys.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ApiKeyAuth {
-    /// Secrets with the keys: each entry is named after a client and holds its key. Of two entries for one client the
-    /// first counts, and no two clients may have the same key.
+    /// Secrets with the API keys: each entry's name is a client ID, and its value is that client's key. If a client has
+    /// two entries, the first is used. No two clients may have the same key.
     pub credential_refs: Vec<SecretObjectReference>,
-    /// Where requests have their key. The places are tried in order, until one has a value.
+    /// Where to look for the key. The locations are tried in order until one has a value.
     #[schemars(length(min = 1))]
     pub extract_from: Vec<ExtractFrom>,
-    /// Header that tells the backend which client it is, by the name of its entry. When absent, nothing is sent.
+    /// Header in which the backend gets the client ID, which is the name of the key's entry in the Secret. When absent,
+    /// the ID isn't sent.
     #[serde(rename = "forwardClientIDHeader", default, skip_serializing_if = "Option::is_none")]
     pub forward_client_id_header: Option<String>,
     /// Removes the key before the request goes to the backend. When absent or false, the backend sees it.
@@ -108,7 +109,7 @@ pub struct ApiKeyAuth {
     pub sanitize: Option<bool>,
 }
 
-/// One place where a key is looked for: set `headers`, `params` or `cookies`.
+/// One location to look for the key in. Set `headers`, `params` or `cookies`.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -129,48 +130,48 @@ pub struct ExtractFrom {
     pub cookies: Vec<String>,
 }
 
-/// Users known by name and password.
+/// HTTP Basic authentication, with user name and password.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct BasicAuth {
     /// Secret whose entry `.htpasswd` has a line for each user, `name:{SHA}hash`, as `htpasswd -s` writes it. Other
     /// hashes don't work.
     pub users: SecretObjectReference,
-    /// Header that tells the backend the name of the user. When absent, nothing is sent.
+    /// Header in which the backend gets the user name. When absent, the name isn't sent.
     pub forward_username_header: Option<String>,
 }
 
-/// What browsers let pages of other sites do.
+/// Cross-origin resource sharing (CORS): what browsers allow pages from other origins to do.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct Cors {
-    /// Sites whose pages may send requests, such as `https://shop.example.com`. `https://*.example.com` stands for all
-    /// subdomains, `*` for every site.
+    /// Origins whose pages may send requests, such as `https://shop.example.com`. `https://*.example.com` matches all
+    /// subdomains, `*` every origin.
     #[schemars(with = "Vec<Origin>")]
     pub allow_origins: Vec<String>,
-    /// Methods these pages may use besides GET, HEAD and POST. `*` stands for all.
+    /// Methods that cross-origin requests may use besides GET, HEAD and POST. `*` allows all.
     pub allow_methods: Vec<String>,
-    /// Headers these pages may set on requests, such as `Content-Type`. `*` stands for all.
+    /// Headers that cross-origin requests may set, such as `Content-Type`. `*` allows all.
     pub allow_headers: Vec<String>,
     /// Headers of responses that scripts may read besides common ones such as `Content-Type`. `*` stands for all.
     pub expose_headers: Vec<String>,
-    /// How long browsers remember these rules before they ask again. When absent, they decide themselves: usually 5
-    /// seconds.
+    /// How long browsers cache a preflight response. When absent, the browser's default applies, usually 5 seconds.
     pub max_age: Option<Duration>,
-    /// Lets these pages send the cookies and logins of the person in front of them, and read what comes back. Dangerous
-    /// with `*` in `allowOrigins`: every site can then act in people's names. False when absent.
+    /// Lets pages from the allowed origins send the user's cookies and other credentials, and read the response.
+    /// Dangerous with `*` in `allowOrigins`: any site can then act on the user's behalf. False when absent.
     pub allow_credentials: Option<bool>,
 }
 
-/// Protection against requests that pages of other sites make browsers send.
+/// Protection against cross-site request forgery (CSRF).
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct Csrf {
-    /// Share of requests that pass whatever the result, which is only counted, as `csrf.request_valid` and
-    /// `csrf.request_invalid`. When absent, all are enforced. Start with 100 % to see what would be refused.
+    /// Share of requests in shadow mode: they always pass, and the result is only counted in `csrf.request_valid` and
+    /// `csrf.request_invalid`. When absent, the check is enforced for all requests. Start with 100 % to see what would
+    /// be rejected.
     pub shadow_fraction: Option<Fraction>,
-    /// Sites besides the route's own host that may send such requests, such as `https://shop.example.com`. Only host
-    /// and port are compared, not the scheme. `*` turns the protection off.
+    /// Origins besides the route's own host that may send state-changing requests, such as `https://shop.example.com`.
+    /// Only host and port are compared, not the scheme. `*` turns the protection off.
     #[schemars(with = "Vec<Origin>", length(max = 16))]
     pub additional_origins: Vec<String>,
 }

@@ -1,4 +1,4 @@
-//! Login by OpenID Connect: cookies and requests that are not redirected.
+//! OpenID Connect login: the provider, cookies, and requests that are not redirected.
 
 use crate::api::backend::cluster_settings::ClusterSettings;
 use crate::api::backend::cluster_settings::EnvoyBackendRef;
@@ -19,13 +19,13 @@ use serde::Serialize;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct OidcCookieNames {
-    /// Cookie with the access token. When absent, `AccessToken-` and a suffix of the policy's own.
+    /// Name of the access token cookie. When absent, `AccessToken-` followed by a suffix specific to the policy.
     pub access_token: Option<String>,
-    /// Cookie with the ID token. When absent, `IdToken-` and a suffix of the policy's own.
+    /// Name of the ID token cookie. When absent, `IdToken-` followed by a suffix specific to the policy.
     pub id_token: Option<String>,
 }
 
-/// Attributes of the cookies of the login.
+/// Attributes of the login cookies.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 pub struct OidcCookieConfig {
@@ -35,21 +35,21 @@ pub struct OidcCookieConfig {
     pub same_site: Option<String>,
 }
 
-/// Requests that aren't sent to the login.
+/// Requests that aren't redirected to the login page.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct OidcDenyRedirect {
-    /// Headers of such requests, of which one has to fit.
+    /// Headers that identify these requests. One of them must match.
     #[serde(default)]
     #[schemars(length(min = 1, max = 16), !default)]
     pub headers: Vec<OidcDenyRedirectHeader>,
 }
 
-/// A header and the value it has.
+/// A header to match.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct OidcDenyRedirectHeader {
-    /// Name of the header, in any case.
+    /// Name of the header, case-insensitive.
     #[schemars(length(min = 1))]
     pub name: String,
     /// How its value is compared.
@@ -57,7 +57,7 @@ pub struct OidcDenyRedirectHeader {
     pub string_match: StringMatch,
 }
 
-/// A login at an OpenID Connect provider.
+/// Login with an OpenID Connect provider.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
 #[schemars(extend("x-kubernetes-validations" = [
@@ -74,31 +74,31 @@ pub struct OidcDenyRedirectHeader {
 pub struct Oidc {
     /// The provider where people log in.
     pub provider: OidcProvider,
-    /// ID that the provider knows this client by. Set either this or `clientIDRef`.
+    /// The client ID registered with the provider. Set either this or `clientIDRef`.
     #[schemars(length(min = 1))]
     #[serde(rename = "clientID")]
     pub client_id: Option<String>,
     /// Secret with the client's ID in its entry `client-id`. Set either this or `clientID`.
     #[serde(rename = "clientIDRef")]
     pub client_id_ref: Option<SecretObjectReference>,
-    /// Secret with the client's password at the provider, in its entry `client-secret`.
+    /// Secret that holds the OAuth client secret under the key `client-secret`.
     pub client_secret: SecretObjectReference,
     /// Names of the cookies with tokens, for backends that read them.
     pub cookie_names: Option<OidcCookieNames>,
-    /// Attributes of the cookies of the login.
+    /// Attributes of the login cookies.
     pub cookie_config: Option<OidcCookieConfig>,
-    /// Domain whose hosts all share the login, such as `example.com`. When absent, a login is good for one host.
+    /// Domain whose hosts all share the login, such as `example.com`. When absent, a login is valid for one host only.
     #[schemars(regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$"))]
     pub cookie_domain: Option<String>,
-    /// Scopes to ask the provider for. `openid` is always among them.
+    /// Scopes to request from the provider. `openid` is always included.
     pub scopes: Vec<String>,
-    /// Resources to ask the provider for tokens for, as URIs (RFC 8707). None when absent.
+    /// URIs of the resources to request tokens for (RFC 8707). None when absent.
     pub resources: Vec<String>,
-    /// URL to which the provider sends people back; it has to be registered there, and its path has to lead to a route
-    /// of this policy. When absent, `/oauth2/callback` on the host of the request.
+    /// URL that the provider redirects users to after login. It must be registered with the provider, and its path must
+    /// match a route that this policy applies to. When absent, `/oauth2/callback` on the host of the request.
     #[serde(rename = "redirectURL")]
     pub redirect_url: Option<String>,
-    /// Requests that get 401 instead of being sent to the login, such as those of scripts.
+    /// Requests that get 401 instead of a redirect to the login page, such as requests from scripts.
     pub deny_redirect: Option<OidcDenyRedirect>,
     /// Path that logs people out when they open it. `/logout` when absent.
     pub logout_path: Option<String>,
@@ -107,24 +107,24 @@ pub struct Oidc {
     /// Sends the ID token to the backend, too. When absent, it isn't sent.
     #[serde(rename = "forwardIDToken")]
     pub forward_id_token: Option<OidcTokenForwarding>,
-    /// How long a login is good when the provider doesn't say it (`expires_in`). When absent, the login fails then.
+    /// Token lifetime to use when the provider's response has no `expires_in`. When absent, such a login fails.
     #[serde(rename = "defaultTokenTTL")]
     pub default_token_ttl: Option<Duration>,
-    /// Gets new tokens when the old ones expire, so that people needn't log in again. True when absent.
+    /// Refreshes tokens when they expire, so that users don't have to log in again. True when absent.
     #[schemars(extend("default" = true))]
     pub refresh_token: Option<bool>,
-    /// How long a refresh token is good when it doesn't say so itself. 7 days when absent. Without effect when
+    /// Lifetime of a refresh token that doesn't state its own expiry. 7 days when absent. Has no effect when
     /// `refreshToken` is false.
     #[serde(rename = "defaultRefreshTokenTTL")]
     pub default_refresh_token_ttl: Option<Duration>,
     /// How long people may take to log in before they have to start again. 10 minutes when absent.
     #[serde(rename = "csrfTokenTTL")]
     pub csrf_token_ttl: Option<Duration>,
-    /// Leaves the tokens in cookies readable, so that whoever gets at the cookies can use them elsewhere. False when
+    /// Stores tokens in cookies unencrypted, so anyone who obtains the cookies can use the tokens elsewhere. False when
     /// absent: they are encrypted.
     pub disable_token_encryption: Option<bool>,
-    /// Lets requests that bring a token in a header past the login, for clients that aren't browsers. Needs `jwt` in
-    /// the same policy, which looks for the token and checks it. False when absent.
+    /// Skips the login for requests that carry a token in a header, for clients that aren't browsers. Needs `jwt` in
+    /// the same policy, which extracts and verifies the token. False when absent.
     pub pass_through_auth_header: Option<bool>,
 }
 
@@ -137,23 +137,23 @@ pub struct Oidc {
     NO_RETRY_STATUSES,
 ]))]
 pub struct OidcProvider {
-    /// Doesn't work here: use `backendRefs`.
+    /// Not supported here: use `backendRefs`.
     pub backend_ref: Option<BackendObjectReference>,
-    /// Where Envoy reaches the provider to get tokens. When absent, it is the host in `tokenEndpoint`.
+    /// Backends that Envoy connects to for tokens. When absent, the host in `tokenEndpoint` is used.
     #[schemars(length(max = 16))]
     pub backend_refs: Vec<EnvoyBackendRef>,
-    /// How the provider is called: time-outs, retries, connections and so on. Retries can't have `perRetry.timeout` nor
-    /// `retryOn.httpStatusCodes` here.
+    /// How the provider is called: timeouts, retries, connections and so on. `perRetry.timeout` and
+    /// `retryOn.httpStatusCodes` aren't supported here.
     pub backend_settings: Option<ClusterSettings>,
-    /// URL of the provider. Endpoints that aren't set are looked up there, at `/.well-known/openid-configuration`.
+    /// URL of the provider. Endpoints that aren't set are discovered from its `/.well-known/openid-configuration`.
     #[schemars(length(min = 1))]
     pub issuer: String,
-    /// URL where people log in. When absent, the provider is asked for it.
+    /// URL where users log in. When absent, it is discovered from the issuer.
     pub authorization_endpoint: Option<String>,
-    /// URL where Envoy gets tokens. When absent, the provider is asked for it.
+    /// URL where Envoy gets tokens. When absent, it is discovered from the issuer.
     pub token_endpoint: Option<String>,
-    /// URL to which people are sent when they log out, which ends their session at the provider, too. When absent, the
-    /// provider is asked for it only if another endpoint is missing as well; without one, only the cookies are deleted.
+    /// URL that users are redirected to on logout, which also ends their session at the provider. When absent, it is
+    /// discovered only if another endpoint has to be discovered too. Without this URL, logout only deletes the cookies.
     pub end_session_endpoint: Option<String>,
 }
 
@@ -161,8 +161,8 @@ pub struct OidcProvider {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct OidcTokenForwarding {
-    /// Header for the token. In `Authorization` it comes after `Bearer `, which excludes `forwardAccessToken`. It can't
-    /// be `Host`.
+    /// Header to send the token in. In `Authorization`, the token is prefixed with `Bearer `, and `forwardAccessToken`
+    /// can't be used. It can't be `Host`.
     #[schemars(with = "HeaderName", extend("x-kubernetes-validations" = [
         rule("self.lowerAscii() != 'host'", "the host can't be replaced: use another header"),
     ]))]

@@ -1,4 +1,4 @@
-//! Listeners of a Gateway: what they accept and how they are doing.
+//! Gateway listeners and their status.
 
 use crate::api::gateway_api::gateway::tls::ListenerTlsConfig;
 use crate::api::kubernetes::condition::Condition;
@@ -9,23 +9,23 @@ use crate::api::schema::string_enum::string_enum;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 pub struct Listener {
-    /// Name of the listener. No other of the Gateway may have it.
+    /// Name of the listener, unique within the Gateway.
     #[serde(default)]
     pub name: String,
     /// Host that is served, such as `shop.example.com` or `*.example.com`. When absent, any.
     pub hostname: Option<String>,
     /// Port that clients connect to. Several listeners can share it when their hosts differ.
     pub port: i32,
-    /// What clients speak: `HTTP`, `HTTPS`, `TLS`, `TCP` or `UDP`.
+    /// Protocol that clients use: `HTTP`, `HTTPS`, `TLS`, `TCP` or `UDP`.
     pub protocol: ProtocolType,
-    /// Certificates, and where TLS ends. Needed with protocol `HTTPS` and `TLS`, and not allowed with others.
+    /// Certificates and TLS mode. Required with protocols `HTTPS` and `TLS`, and not allowed with others.
     pub tls: Option<ListenerTlsConfig>,
-    /// Routes that may attach. When absent, those of the Gateway's namespace that suit the protocol.
+    /// Routes that may attach. When absent, routes in the Gateway's namespace whose kind suits the protocol.
     pub allowed_routes: Option<AllowedRoutes>,
 }
 
 string_enum! {
-    /// Protocol of a listener; controllers may know others.
+    /// Protocol of a listener; controllers may support others.
     pub open enum ProtocolType {
         Http = "HTTP",
         Https = "HTTPS",
@@ -35,17 +35,17 @@ string_enum! {
     }
 }
 
-/// What the controller says about a listener.
+/// Status of a listener.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ListenerStatus {
     /// Name of the listener.
     pub name: String,
-    /// Kinds of route that the listener takes.
+    /// Route kinds that the listener accepts.
     pub supported_kinds: Vec<RouteGroupKind>,
     /// How many routes are attached.
     pub attached_routes: i32,
-    /// How the listener is doing, such as `Accepted`, `ResolvedRefs` and `Programmed`.
+    /// The listener's conditions, such as `Accepted`, `ResolvedRefs` and `Programmed`.
     pub conditions: Vec<Condition>,
 }
 
@@ -53,7 +53,7 @@ pub struct ListenerStatus {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RouteGroupKind {
-    /// Group of the kind. That of the Gateway API when absent.
+    /// Group of the kind. The Gateway API group when absent.
     pub group: Option<String>,
     /// The kind, such as `HTTPRoute`.
     pub kind: String,
@@ -71,7 +71,7 @@ pub struct AllowedListeners {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AllowedRoutes {
-    /// Namespaces the routes may be in. Only that of the Gateway when absent.
+    /// Namespaces the routes may be in. Only the Gateway's namespace when absent.
     pub namespaces: Option<RouteNamespaces>,
     /// Kinds of route. All that suit the protocol when absent.
     pub kinds: Vec<RouteGroupKind>,
@@ -81,9 +81,10 @@ pub struct AllowedRoutes {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ListenerNamespaces {
-    /// `Same` for the Gateway's own, `All`, `Selector` for those that `selector` fits, or `None` (the default).
+    /// `Same` for the Gateway's namespace, `All`, `Selector` for namespaces matching `selector`, or `None` (the
+    /// default).
     pub from: Option<FromNamespaces>,
-    /// Labels of the namespaces, with `from: Selector`.
+    /// Label selector for namespaces, used with `from: Selector`.
     pub selector: Option<LabelSelector>,
 }
 
@@ -91,9 +92,9 @@ pub struct ListenerNamespaces {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RouteNamespaces {
-    /// `Same` for the Gateway's own (the default), `All`, or `Selector` for those that `selector` fits.
+    /// `Same` for the Gateway's namespace (the default), `All`, or `Selector` for namespaces matching `selector`.
     pub from: Option<FromNamespaces>,
-    /// Labels of the namespaces, with `from: Selector`.
+    /// Label selector for namespaces, used with `from: Selector`.
     pub selector: Option<LabelSelector>,
 }
 

@@ -1,4 +1,4 @@
-//! The ListenerSet kind: listeners that somebody else adds to a Gateway.
+//! The ListenerSet kind: listeners added to a Gateway by a separate object.
 
 #![expect(
     missing_docs,
@@ -11,7 +11,7 @@ use crate::api::gateway_api::references::ParentReference;
 use crate::api::kubernetes::condition::Condition;
 use crate::api::kubernetes::metadata::{Object, ObjectKey, ObjectMeta, object};
 
-/// Listeners of a Gateway that stand in an object of their own.
+/// Additional listeners for a Gateway, defined in a separate object.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ListenerSet {
@@ -21,7 +21,7 @@ pub struct ListenerSet {
     pub status: Option<ListenerSetStatus>,
 }
 
-/// What a ListenerSet asks for.
+/// The `spec` of a ListenerSet.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ListenerSetSpec {
@@ -29,7 +29,7 @@ pub struct ListenerSetSpec {
     pub listeners: Vec<Listener>,
 }
 
-/// What the controller says about a ListenerSet.
+/// Status of a ListenerSet.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ListenerSetStatus {
@@ -38,7 +38,7 @@ pub struct ListenerSetStatus {
 }
 
 impl ListenerSet {
-    /// The Gateway it adds to; none where its parent is of another kind.
+    /// The parent Gateway; `None` if the parent is of another kind.
     #[must_use]
     pub fn gateway(&self) -> Option<ObjectKey> {
         let parent = &self.spec.parent_ref;

@@ -12,59 +12,59 @@ pub mod listener;
 pub mod listener_set;
 pub mod tls;
 
-/// A Gateway: listeners that traffic enters by.
+/// A Gateway: a set of listeners that accept traffic.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Gateway {
     /// Name, namespace, labels and annotations.
     #[serde(default)]
     pub metadata: ObjectMeta,
-    /// What the Gateway asks for.
+    /// The Gateway's configuration.
     pub spec: GatewaySpec,
-    /// What became of it.
+    /// Status of the Gateway.
     pub status: Option<GatewayStatus>,
 }
 
-/// What a Gateway asks for.
+/// The `spec` of a Gateway.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GatewaySpec {
-    /// Name of the GatewayClass, which says who runs the Gateway.
+    /// Name of the GatewayClass, which determines the Gateway's controller.
     pub gateway_class_name: String,
-    /// Ports that traffic enters by, and what is served on them.
+    /// Ports that accept traffic, and what is served on each.
     pub listeners: Vec<Listener>,
-    /// Addresses the Gateway wants to be reached at. When absent, it gets some.
+    /// Addresses requested for the Gateway. Assigned automatically when absent.
     pub addresses: Vec<GatewaySpecAddress>,
-    /// Labels, annotations and parameters of what is made to run the Gateway.
+    /// Labels, annotations and parameters for the objects created to run the Gateway.
     pub infrastructure: Option<GatewayInfrastructure>,
     /// ListenerSets that may add listeners. None when absent.
     pub allowed_listeners: Option<AllowedListeners>,
-    /// TLS for all listeners together: client certificates in both directions.
+    /// TLS settings for all listeners: client certificate validation, and the client certificate for backends.
     pub tls: Option<GatewayTlsConfig>,
-    /// Takes routes that ask for a default Gateway. Without effect here: routes have to name their parents.
+    /// Accepts routes that ask for a default Gateway. Has no effect here: routes must name their parents.
     pub default_scope: Option<GatewayDefaultScope>,
 }
 
-/// An address asked for.
+/// A requested address.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GatewaySpecAddress {
-    /// `IPAddress` (the default) asks for an address, `Hostname` only has a name shown in the status. Other kinds can't
-    /// be served.
+    /// `IPAddress` (the default) requests an address; `Hostname` only shows a name in the status. Other types are not
+    /// supported.
     pub r#type: Option<AddressType>,
     /// The address.
     pub value: Option<String>,
 }
 
-/// What the controller says about a Gateway.
+/// Status of a Gateway.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GatewayStatus {
     /// Addresses that the Gateway is reached at.
     pub addresses: Vec<GatewayStatusAddress>,
-    /// How the Gateway as a whole is doing, such as `Accepted` and `Programmed`.
+    /// Conditions of the Gateway as a whole, such as `Accepted` and `Programmed`.
     pub conditions: Vec<Condition>,
-    /// How each listener is doing.
+    /// Status of each listener.
     pub listeners: Vec<ListenerStatus>,
     /// How many ListenerSets have added listeners.
     pub attached_listener_sets: Option<i32>,
@@ -80,20 +80,20 @@ pub struct GatewayStatusAddress {
     pub value: String,
 }
 
-/// Labels, annotations and parameters of what is made for a Gateway.
+/// Labels, annotations and parameters for the objects created for a Gateway.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GatewayInfrastructure {
-    /// Labels that every object made for the Gateway gets.
+    /// Labels added to every object created for the Gateway.
     pub labels: BTreeMap<String, String>,
-    /// Annotations that every object made for the Gateway gets.
+    /// Annotations added to every object created for the Gateway.
     pub annotations: BTreeMap<String, String>,
     /// EnvoyProxy with settings for this Gateway.
     pub parameters_ref: Option<LocalParametersReference>,
 }
 
 string_enum! {
-    /// Whether a Gateway takes Routes that name no parent.
+    /// Whether a Gateway accepts Routes that name no parent.
     pub closed enum GatewayDefaultScope {
         All = "All",
         None = "None",
@@ -101,7 +101,7 @@ string_enum! {
 }
 
 string_enum! {
-    /// Kind of an address; controllers may know others.
+    /// Type of an address; controllers may support others.
     pub open enum AddressType {
         IpAddress = "IPAddress",
         Hostname = "Hostname",

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GatewayTlsConfig {
-    /// What the Gateway shows to backends that ask for a certificate.
+    /// The client certificate that the Gateway presents to backends that request one.
     pub backend: Option<GatewayBackendTls>,
     /// How the certificates of clients are validated on HTTPS listeners.
     pub frontend: Option<FrontendTlsConfig>,
@@ -21,11 +21,11 @@ pub struct GatewayTlsConfig {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ListenerTlsConfig {
-    /// `Terminate` (the default) ends TLS at the listener, `Passthrough` leaves it to the backend.
+    /// `Terminate` (the default) terminates TLS at the listener; `Passthrough` leaves that to the backend.
     pub mode: Option<TlsModeType>,
     /// Secrets with certificate and key (`tls.crt`, `tls.key`). Needed unless TLS is passed through.
     pub certificate_refs: Vec<SecretObjectReference>,
-    /// Settings of other controllers. Without effect here: a ClientTrafficPolicy has them.
+    /// Options for other controllers. Has no effect here: use a ClientTrafficPolicy.
     pub options: BTreeMap<String, String>,
 }
 
@@ -33,17 +33,17 @@ pub struct ListenerTlsConfig {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GatewayBackendTls {
-    /// Secret with the certificate and key that backends are shown.
+    /// Secret with the client certificate and key to present to backends.
     pub client_certificate_ref: Option<SecretObjectReference>,
 }
 
-/// TLS towards clients: the default, and what differs on some ports.
+/// TLS towards clients: a default and per-port overrides.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FrontendTlsConfig {
-    /// What holds on all ports that `perPort` doesn't name.
+    /// Settings for all ports not listed in `perPort`.
     pub default: TlsConfig,
-    /// What holds on single ports instead of the default.
+    /// Settings that override the default on individual ports.
     pub per_port: Vec<TlsPortConfig>,
 }
 
@@ -61,12 +61,12 @@ pub struct TlsConfig {
 pub struct TlsPortConfig {
     /// Port of the listeners this is for.
     pub port: i32,
-    /// What holds there.
+    /// TLS settings for that port.
     pub tls: TlsConfig,
 }
 
 string_enum! {
-    /// Whether TLS ends at the listener.
+    /// Whether the listener terminates TLS.
     pub open enum TlsModeType {
         Terminate = "Terminate",
         Passthrough = "Passthrough",
@@ -77,10 +77,10 @@ string_enum! {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FrontendTlsValidation {
-    /// ConfigMaps or Secrets with the certificates of the authorities to trust (`ca.crt`).
+    /// ConfigMaps or Secrets with the CA certificates to trust (`ca.crt`).
     pub ca_certificate_refs: Vec<ObjectReference>,
-    /// `AllowValidOnly` (the default) refuses clients without a valid certificate. `AllowInsecureFallback` lets them
-    /// in, and the backend has to see to it that they do no harm.
+    /// `AllowValidOnly` (the default) rejects clients without a valid certificate. `AllowInsecureFallback` accepts
+    /// them, and leaves access control to the backend.
     pub mode: Option<FrontendValidationModeType>,
 }
 
