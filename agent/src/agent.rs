@@ -17,7 +17,6 @@ use tracing::{error, info, warn};
 
 use crate::access::Access;
 use crate::admin::{self, Admin};
-use crate::api;
 use crate::api::explain_service::ExplainService;
 use crate::api::preview::Previews;
 use crate::cluster::{Cluster, ClusterSettings, Feed};
@@ -26,8 +25,6 @@ use crate::evidence::peers::Peers;
 use crate::evidence::pods::Pods;
 use crate::evidence::rate_limits::RateLimits;
 use crate::evidence::written::WriteTimeSource;
-use crate::extension_servers;
-use crate::externals;
 use crate::infra::host::plan::{XDS_SOCKET, plan};
 use crate::infra::host::ports::Ports;
 use crate::infra::host::{Desired, Host, HostConfig, HostStatus, envoy_binary};
@@ -50,6 +47,7 @@ use crate::xds::ledger::Ledger;
 use crate::xds::metrics::XdsMetrics;
 use crate::xds::service::{XdsOptions, XdsServer};
 use crate::xds::tls::{self, Proxies, Transport};
+use crate::{api, extension_servers, externals};
 
 /// How many verdicts on rejected objects can queue for the next translation. Any others are found again after it.
 const VERDICTS_AT_ONCE: usize = 16;

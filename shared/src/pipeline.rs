@@ -7,11 +7,10 @@ use crate::config::Config;
 use crate::diagnostic::Diagnostic;
 use crate::extension_server::{Answers, Question, Questions};
 use crate::gatewayapi::translate::{self, Translation};
-use crate::ir;
 use crate::ir::served::{RefusedRule, Served};
 use crate::resources::Resources;
-use crate::xds;
 use crate::xds::table::Table;
+use crate::{ir, xds};
 
 /// The result of one pipeline run. Consumers only read it and don't depend on each other.
 #[derive(Clone, Debug, Default)]

@@ -17,8 +17,7 @@ use gateway_shared::explain::filter::{Filter, LabelTerm};
 use gateway_shared::explain::graph::{Graph, Readable, Selection, graph};
 use gateway_shared::explain::question::{Kind, Question};
 use gateway_shared::explain::report::API_VERSION;
-use gateway_shared::explain::status;
-use gateway_shared::explain::{explain, proxies, resolve};
+use gateway_shared::explain::{explain, proxies, resolve, status};
 use gateway_shared::proto::v1::agent_server::{Agent, AgentServer};
 use gateway_shared::proto::v1::{
     ConnectedProxy, ConnectedRequest, ConnectedResponse, DumpRequest, DumpedResource, ExplainRequest, ExplainResponse,

@@ -1,10 +1,9 @@
 //! A client for one Envoy's admin interface: plain HTTP, with a timeout per request.
 
-use std::fmt;
-use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
+use std::{fmt, io};
 
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Empty, Limited};

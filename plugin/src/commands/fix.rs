@@ -1,7 +1,6 @@
 //! `explain --fix`: prints or applies the first fix for each object.
 
-use gateway_shared::explain::fix::edit;
-use gateway_shared::explain::fix::{Action, Fix, Patch};
+use gateway_shared::explain::fix::{Action, Fix, Patch, edit};
 use gateway_shared::explain::report::Report;
 use kube::api::{DynamicObject, GroupVersionKind, Patch as KubePatch, PatchParams, PostParams};
 use serde_json::{Value, json};

@@ -4,17 +4,13 @@ use crate::api::backend_traffic_policy::response_override::CustomResponseBody;
 use crate::api::gateway_api::http_route_rule_filter::HttpHeaderFilter;
 use crate::api::gateway_api::references::SecretObjectReference;
 use crate::api::kubernetes::metadata::{ObjectMeta, object};
-use crate::api::schema::rules::exactly_for;
-use crate::api::schema::rules::rule;
+use crate::api::schema::rules::{exactly_for, rule};
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
 
 /// Request handling for an HTTPRoute or GRPCRoute beyond the Gateway API's own filters. A rule refers to it with a
 /// filter of type `ExtensionRef`.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct HttpRouteFilterResource {
     /// Name, namespace, labels and annotations.
     #[serde(default)]
@@ -27,8 +23,7 @@ pub struct HttpRouteFilterResource {
 }
 
 /// What an HTTPRouteFilter does. Its fields can be combined.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct HttpRouteFilterResourceSpec {
     /// Rewrites the host or path sent to backends, with more options than the `URLRewrite` filter.
     pub url_rewrite: Option<EnvoyHttpUrlRewriteFilter>,
@@ -42,8 +37,7 @@ pub struct HttpRouteFilterResourceSpec {
 }
 
 /// Conditions that a request must all meet.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("minProperties" = 1))]
 pub struct HttpRouteMatchFilter {
     /// Cookies that must all be present in the request.
@@ -52,8 +46,7 @@ pub struct HttpRouteMatchFilter {
 }
 
 /// A cookie that a request must have.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct HttpCookieMatch {
     /// How `value` is matched against the whole cookie value: `Exact` (the default) literally, `RegularExpression` as
     /// an RE2 pattern.
@@ -68,8 +61,7 @@ pub struct HttpCookieMatch {
 }
 
 /// Changes the host or path that backends see.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct EnvoyHttpUrlRewriteFilter {
     /// Rewrites the host sent to backends.
     pub hostname: Option<HttpHostnameModifier>,
@@ -81,8 +73,7 @@ pub struct EnvoyHttpUrlRewriteFilter {
 }
 
 /// A response sent directly by the proxy, without a backend.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct HttpDirectResponseFilter {
     /// `Content-Type` header of the response, such as `text/html`.
     pub content_type: Option<String>,
@@ -97,8 +88,7 @@ pub struct HttpDirectResponseFilter {
 }
 
 /// Adds a credential to requests.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct HttpCredentialInjectionFilter {
     /// Header that carries the credential. `Authorization` when absent.
     pub header: Option<String>,
@@ -110,8 +100,7 @@ pub struct HttpCredentialInjectionFilter {
 }
 
 /// Where the credential comes from.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct InjectedCredential {
     /// Secret that holds the complete header value, such as `Bearer abc`, under the key `credential`. A Secret in
     /// another namespace requires a ReferenceGrant there.
@@ -173,8 +162,7 @@ string_enum! {
 }
 
 /// How a host is derived from the path.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct HostnamePathRegexRewrite {
     /// Pattern in RE2 syntax. It should match the whole path, such as `^/tenant/([a-z0-9-]+)/.*$`: any unmatched part
     /// of the path ends up in the host.
@@ -188,8 +176,7 @@ pub struct HostnamePathRegexRewrite {
 }
 
 /// A regular expression replacement in the path.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct ReplaceRegexMatch {
     /// Pattern in RE2 syntax. Every match in the path is replaced; the query string is ignored.
     #[serde(default)]

@@ -1,11 +1,9 @@
 //! Matching of a string.
 
 use crate::api::schema::string_enum::string_enum;
-use schemars::JsonSchema;
 
 /// A string to match, and how to match it.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct StringMatch {
     /// How `value` is matched: `Exact` (the default) against the whole string, `Prefix` against its beginning, `Suffix`
     /// against its end, and `RegularExpression` as an RE2 pattern against the whole string.

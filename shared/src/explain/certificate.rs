@@ -6,9 +6,7 @@ use x509_parser::prelude::{FromDer as _, GeneralName, Pem, X509Certificate};
 use crate::api::kubernetes::metadata::Timestamp;
 
 /// A certificate, without its key.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Certificate {
     /// The names it is for.
     pub names: Vec<String>,

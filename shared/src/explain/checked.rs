@@ -3,9 +3,7 @@
 use super::report::Subject;
 
 /// The results of checking an installation.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct InstallationCheck {
     /// [`API_VERSION`](super::report::API_VERSION).
     pub api_version: String,
@@ -20,9 +18,7 @@ pub struct InstallationCheck {
 }
 
 /// One check.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Checked {
     /// The result.
     pub state: CheckedState,
@@ -49,9 +45,7 @@ pub enum CheckedState {
 }
 
 /// An object that would not be served as it is now.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Different {
     /// The object.
     #[serde(flatten)]

@@ -35,9 +35,7 @@ pub struct ProxyList {
 }
 
 /// One proxy, or a placeholder for a fleet's missing or unknown proxies.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Proxy {
     /// The Gateways it serves, by `namespace/name`: more than one where they are merged.
     #[serde_with(skip_apply)]
@@ -81,9 +79,7 @@ pub enum ProxyState {
 }
 
 /// One type of resource at one proxy.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct ServedType {
     /// The common Envoy name of the type.
     pub name: String,

@@ -3,9 +3,7 @@
 use crate::api::kubernetes::metadata::Timestamp;
 
 /// What is in an archive, and what isn't.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Recording {
     /// [`API_VERSION`](super::report::API_VERSION).
     pub api_version: String,
@@ -26,9 +24,7 @@ pub struct Recording {
 }
 
 /// Something that could not be read.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Missing {
     /// What it is.
     pub what: String,

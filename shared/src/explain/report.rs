@@ -35,9 +35,7 @@ pub struct Report {
 
 /// A policy as it applies to some targets (GEP-713, "effective policy"). Policies that the caller may not list appear
 /// without a name.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct EffectivePolicy {
     /// The policy.
     pub policy: Subject,
@@ -122,9 +120,7 @@ pub enum Verdict {
 }
 
 /// One layer's answer.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Layer {
     /// Which layer.
     pub name: LayerName,
@@ -213,9 +209,7 @@ pub enum Severity {
 }
 
 /// One occurrence of a problem from the catalogue, with its details.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Finding {
     /// The stable code, `EGX-1203`; its first digit is the layer.
     pub code: String,

@@ -35,9 +35,7 @@ pub struct StatusList {
 }
 
 /// The status of one object for one parent.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Row {
     /// The object.
     pub object: Subject,

@@ -9,7 +9,8 @@ use crate::api::envoy_proxy::kubernetes_infra::{KubernetesPatchSpec, MergeType};
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::infra::fleet::INVALID;
 use crate::infra::object::{InfraKind, InfraObject};
-use crate::merge::{merge, strategic::Shape};
+use crate::merge::merge;
+use crate::merge::strategic::Shape;
 use crate::reading::read;
 
 /// A patch and its location in the configuration.

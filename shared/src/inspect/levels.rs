@@ -12,9 +12,7 @@ use crate::infra::LogLevels;
 pub const LEVELS: [&str; 7] = ["trace", "debug", "info", "warning", "error", "critical", "off"];
 
 /// The log levels of some proxies.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct LogLevelList {
     /// [`API_VERSION`].
     pub api_version: String,

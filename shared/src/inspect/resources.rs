@@ -23,9 +23,7 @@ const DIFFERENCES: usize = 20;
 const KEPT_BY_ENVOY: [&str; 2] = ["[redacted]", "W3JlZGFjdGVkXQ=="];
 
 /// Resources of some fleets.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct ResourceList {
     /// [`API_VERSION`].
     pub api_version: String,
@@ -41,9 +39,7 @@ pub struct ResourceList {
 }
 
 /// One resource, in one version.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Held {
     /// The fleet it is served to.
     pub fleet: String,
@@ -90,9 +86,7 @@ pub enum HeldState {
 }
 
 /// A field that differs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(rename_all = "camelCase")]
+#[apply(output_struct!)]
 pub struct Difference {
     /// The path of the field.
     pub path: String,

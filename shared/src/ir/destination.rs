@@ -1,8 +1,7 @@
 //! Where traffic goes: destinations, their settings, endpoints and shared clusters.
 
 use crate::api::envoy_proxy::IpFamily;
-use crate::ir::form::absence::empty_as_none;
-use crate::ir::form::absence::is_default;
+use crate::ir::form::absence::{empty_as_none, is_default};
 use crate::ir::metadata::ResourceMetadata;
 use crate::ir::route::credential_injection::CredentialInjection;
 use crate::ir::route::header::AddHeader;
@@ -10,16 +9,13 @@ use crate::ir::route::url_rewrite::UrlRewrite;
 use crate::ir::tls::TlsUpstreamConfig;
 use crate::ir::traffic::ClusterTrafficFeatures;
 use crate::ir::traffic::load_balancer::PreferLocalZone;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// Where a route's traffic goes, one setting for each backend reference.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct RouteDestination {
     /// Its name, also used as the cluster name.
-    #[serde(default)]
     pub name: Arc<str>,
     /// The name used in its statistics.
     pub stat_name: Option<Arc<str>>,
@@ -32,11 +28,9 @@ pub struct RouteDestination {
 }
 
 /// A cluster that several routes share.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct BackendCluster {
     /// Its name; references use it.
-    #[serde(default)]
     pub name: Arc<str>,
     /// The backend with its endpoints.
     pub setting: Option<DestinationSetting>,
@@ -49,28 +43,24 @@ pub struct BackendCluster {
 }
 
 /// A reference to a shared cluster.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct BackendClusterRef {
     /// The cluster's name.
-    #[serde(default)]
     pub name: Arc<str>,
     /// Its share of the traffic.
     pub weight: Option<u32>,
 }
 
 /// One backend of a destination.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct DestinationSetting {
     /// Its name, also used as the cluster name when each backend has its own cluster.
-    #[serde(default)]
     pub name: Arc<str>,
     /// Whether the upstream is resolved from the request's host.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub is_dynamic_resolver: bool,
     /// Whether an extension server makes the cluster.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub is_custom_backend: bool,
     /// Its share of the traffic.
     pub weight: Option<u32>,
@@ -80,7 +70,7 @@ pub struct DestinationSetting {
     #[serde(deserialize_with = "empty_as_none")]
     pub protocol: Option<AppProtocol>,
     /// Whether HTTP/1.1 is used although the route could do HTTP/2.
-    #[serde(rename = "forceHTTP1Upstream", default, skip_serializing_if = "is_default")]
+    #[serde(rename = "forceHTTP1Upstream", skip_serializing_if = "is_default")]
     pub force_http1_upstream: bool,
     /// Its endpoints.
     pub endpoints: Vec<DestinationEndpoint>,
@@ -97,49 +87,41 @@ pub struct DestinationSetting {
     /// The object it was made from.
     pub metadata: Option<Arc<ResourceMetadata>>,
     /// Whether the reference is broken (answered with 500), as opposed to having no endpoints (503).
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub invalid: bool,
 }
 
 /// One address traffic goes to.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct DestinationEndpoint {
     /// Its hostname, for TLS and Host rewrites.
     pub hostname: Option<String>,
     /// IP address or domain name; empty for a socket.
-    #[serde(default)]
     pub host: String,
     /// Its port; 0 for a socket.
-    #[serde(default)]
     pub port: u32,
     /// The path of a Unix domain socket.
     pub path: Option<String>,
     /// Whether it is draining and gets no new requests.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub draining: bool,
     /// The zone it is in.
     pub zone: Option<String>,
 }
 
 /// How much of a destination's weight is usable.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(ir_struct!)]
 pub struct BackendWeights {
     /// Weight of usable backends.
-    #[serde(default)]
     pub valid: u32,
     /// Weight of broken references, answered with 500.
-    #[serde(default)]
     pub invalid: u32,
     /// Weight of backends without endpoints, answered with 503.
-    #[serde(default)]
     pub no_endpoints: u32,
 }
 
 /// Changes to requests and responses for one backend.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct DestinationFilters {
     /// Headers to add or set on requests.
     pub add_request_headers: Vec<AddHeader>,

@@ -7,11 +7,8 @@ use crate::ir::destination::RouteDestination;
 use crate::ir::form::absence::is_default;
 use crate::ir::listener::client_settings::Http3Settings;
 use crate::ir::metadata::ResourceMetadata;
-use crate::ir::validation::fault;
-use crate::ir::validation::within;
-use crate::ir::validation::within_item;
-use serde::Deserialize;
-use serde::Serialize;
+use crate::ir::validation::{fault, within, within_item};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -25,16 +22,13 @@ pub struct Infra {
 }
 
 /// One fleet of proxies.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ProxyInfra {
     /// Labels, annotations and owner of the generated objects.
     pub metadata: Option<InfraMetadata>,
     /// Its name: the IR key.
-    #[serde(default)]
     pub name: String,
     /// The namespace it is deployed in.
-    #[serde(default)]
     pub namespace: String,
     /// Its EnvoyProxy configuration.
     #[serde(with = "typed")]
@@ -48,30 +42,27 @@ pub struct ProxyInfra {
 }
 
 /// An OpenTelemetry collector of statistics.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ResolvedMetricSink {
     /// The server.
-    #[serde(default)]
     pub destination: RouteDestination,
     /// The authority header.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub authority: String,
     /// Headers sent to it.
     pub headers: Vec<HttpHeader>,
     /// OpenTelemetry resource attributes of the proxy.
     pub resource_attributes: BTreeMap<String, String>,
     /// Whether counters are reported as deltas.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub report_counters_as_deltas: bool,
     /// Whether histograms are reported as deltas.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub report_histograms_as_deltas: bool,
 }
 
 /// Labels, annotations and owner of the generated objects.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct InfraMetadata {
     /// Annotations.
     pub annotations: BTreeMap<String, String>,
@@ -82,11 +73,9 @@ pub struct InfraMetadata {
 }
 
 /// A listener's ports.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ProxyListener {
     /// Its name.
-    #[serde(default)]
     pub name: String,
     /// Its ports.
     pub ports: Vec<ListenerPort>,
@@ -118,10 +107,7 @@ pub struct ListenerPort {
 mod typed {
     use crate::api::envoy_proxy::EnvoyProxy;
     use crate::api::kubernetes::metadata::Object;
-    use serde::Deserialize;
-    use serde::Deserializer;
-    use serde::Serialize;
-    use serde::Serializer;
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
     /// The serialized form of the object.
     #[derive(Serialize)]

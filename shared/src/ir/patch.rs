@@ -7,13 +7,11 @@ use crate::api::written::{WrittenId, WrittenKind};
 use crate::diagnostic::Diagnostic;
 use crate::ir::form::absence::is_default;
 use crate::ir::validation::fault;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// The patches of one policy.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct EnvoyPatchPolicy {
     /// The policy's identity and status.
     #[serde(flatten)]
@@ -23,17 +21,16 @@ pub struct EnvoyPatchPolicy {
 }
 
 /// The identity and status of an EnvoyPatchPolicy.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct EnvoyPatchPolicyStatus {
     /// The policy's name.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub name: String,
     /// Its namespace.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub namespace: String,
     /// Its generation.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub generation: i64,
     /// Its status so far.
     pub status: Option<PolicyStatus>,

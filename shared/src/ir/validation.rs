@@ -1,7 +1,6 @@
 //! Building blocks of the `validate` methods.
 
-use crate::diagnostic::Diagnostic;
-use crate::diagnostic::FieldPath;
+use crate::diagnostic::{Diagnostic, FieldPath};
 
 /// The reason every fault of an IR carries.
 const REASON: &str = "Invalid";

@@ -2,11 +2,10 @@
 
 use crate::api::envoy_proxy::filter_order::FilterPosition;
 use crate::ir::destination::{BackendCluster, RouteDestination};
-use crate::ir::listener::CoreListenerDetails;
-use crate::ir::listener::ReadyListener;
 use crate::ir::listener::http::HttpListener;
 use crate::ir::listener::tcp::TcpListener;
 use crate::ir::listener::udp::UdpListener;
+use crate::ir::listener::{CoreListenerDetails, ReadyListener};
 use crate::ir::patch::EnvoyPatchPolicy;
 use crate::ir::route::extension_ref::UnstructuredRef;
 use crate::ir::telemetry::access_log::AccessLog;
@@ -17,8 +16,7 @@ use crate::ir::traffic::health_check::ProxyHealthCheckLog;
 use std::sync::Arc;
 
 /// What one fleet of proxies serves; the xDS tables are made from this alone.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct Xds {
     /// The listener that answers readiness probes.
     pub ready_listener: Option<ReadyListener>,
@@ -50,8 +48,7 @@ pub struct Xds {
 }
 
 /// Resources that belong to no listener or route.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct GlobalResources {
     /// The client certificate that proxies present to the control plane.
     pub envoy_client_certificate: Option<TlsCertificate>,

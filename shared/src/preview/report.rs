@@ -64,9 +64,7 @@ pub struct Applied {
 }
 
 /// One field that differs.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Field {
     /// Its path.
     pub path: String,
@@ -77,9 +75,7 @@ pub struct Field {
 }
 
 /// A finding, and whether it already existed.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Judged {
     /// Whether the manifests introduce it, leave it or fix it.
     pub state: FindingState,
@@ -175,9 +171,7 @@ pub struct RequestChange {
 }
 
 /// The outcome of a request.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Ending {
     /// The Route that matches it.
     pub route: Option<Subject>,

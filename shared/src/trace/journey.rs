@@ -53,9 +53,7 @@ pub struct Propagation {
 }
 
 /// One step of a change.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Step {
     /// `written`, `seen`, `translated`, `snapshot`, `sent`, `acknowledged`, `warmed` or `served`.
     pub name: String,
@@ -75,9 +73,7 @@ pub struct Step {
 }
 
 /// When a change reached one proxy.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Reached {
     /// The proxy.
     pub name: String,

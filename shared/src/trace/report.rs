@@ -6,9 +6,7 @@ use crate::explain::fix::Fix;
 use crate::explain::report::{API_VERSION, Subject};
 
 /// Where one request goes, and what answers it.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Trace {
     /// [`API_VERSION`].
     pub api_version: String,
@@ -56,9 +54,7 @@ pub struct Trace {
 }
 
 /// One route that a request is matched against.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Considered {
     /// The object it was generated from; absent if the caller may not read it.
     pub object: Option<Subject>,
@@ -79,9 +75,7 @@ pub struct Considered {
 }
 
 /// What one HTTP filter does with a request.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Treatment {
     /// Its name in Envoy.
     pub filter: String,
@@ -93,9 +87,7 @@ pub struct Treatment {
 }
 
 /// One backend that a request may go to.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Backend {
     /// The object, `Service shop/cart:80`, or else the cluster.
     pub name: String,
@@ -112,9 +104,7 @@ pub struct Backend {
 }
 
 /// A request as a backend sees it.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Sent {
     /// Its host; absent if it is the endpoint's own hostname.
     pub host: Option<String>,
@@ -123,9 +113,7 @@ pub struct Sent {
 }
 
 /// The response a client gets.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Answer {
     /// The status, if Envoy responds itself.
     pub status: Option<u32>,
@@ -204,9 +192,7 @@ pub struct Logged {
 }
 
 /// A response flag.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Flag {
     /// As Envoy writes it: `UF`.
     pub flag: String,

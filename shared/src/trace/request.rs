@@ -11,9 +11,7 @@ const METHODS: &str = "GET HEAD POST PUT DELETE CONNECT OPTIONS TRACE PATCH ACL 
                        UNBIND UNLINK UNLOCK UNSUBSCRIBE";
 
 /// One request.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Request {
     /// Its method, in upper case.
     pub method: String,

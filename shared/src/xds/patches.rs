@@ -7,7 +7,8 @@ use super::message::rules;
 use super::table::{Resource, ResourceType, Table};
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::ir::patch::{EnvoyPatchPolicy, JsonPatchConfig, JsonPatchOp, Patched};
-use crate::merge::{self, patch::Allowance};
+use crate::merge::patch::Allowance;
+use crate::merge::{self};
 use crate::names::SYSTEM_TRUST_STORE;
 
 /// Reasons of the condition `Programmed`.

@@ -10,9 +10,8 @@ use clap::Parser;
 use gateway_shared::pipeline::{self, Outcome};
 use gateway_tests::cases::{self, mutants};
 use gateway_tests::dice::Dice;
-use gateway_tests::envoy;
-use gateway_tests::invariants;
 use gateway_tests::judge::{Judge, Refusal};
+use gateway_tests::{envoy, invariants};
 
 /// What Envoy says of faults that nobody sees from here: files that only a proxy has, and a backend asked for its health in a
 /// protocol that it isn't said to speak, which costs that backend alone. `docs/compat.md` lists them.

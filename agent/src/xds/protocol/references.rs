@@ -81,10 +81,10 @@ fn varint(bytes: &[u8]) -> Option<(u64, &[u8])> {
 
 #[cfg(test)]
 mod tests {
-    use envoy_types::pb::envoy::config::route::v3::route_action::ClusterSpecifier;
+    use envoy_types::pb::envoy::config::route::v3::route_action::{ClusterSpecifier, RequestMirrorPolicy};
     use envoy_types::pb::envoy::config::route::v3::weighted_cluster::ClusterWeight;
     use envoy_types::pb::envoy::config::route::v3::{
-        Route, RouteAction, RouteConfiguration, VirtualHost, WeightedCluster, route, route_action::RequestMirrorPolicy,
+        Route, RouteAction, RouteConfiguration, VirtualHost, WeightedCluster, route,
     };
     use envoy_types::pb::google::protobuf::Any;
     use prost::Message;

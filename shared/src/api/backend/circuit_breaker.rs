@@ -1,11 +1,9 @@
 //! Circuit breaker limits of a backend cluster.
 
 use crate::api::gateway_api::fraction::Fraction;
-use schemars::JsonSchema;
 
 /// Circuit breaker limits for the backends of a rule. They apply to each proxy separately.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct CircuitBreaker {
     /// Maximum concurrent connections. Further requests wait for a free one. 1024 when absent.
     #[schemars(range(min = 0, max = u32::MAX), extend("default" = 1024))]
@@ -29,8 +27,7 @@ pub struct CircuitBreaker {
 }
 
 /// Limits that apply to each endpoint separately.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct PerEndpointCircuitBreakers {
     /// Maximum concurrent connections to one endpoint. 1024 when absent.
     #[schemars(range(min = 0, max = u32::MAX), extend("default" = 1024))]
@@ -38,8 +35,7 @@ pub struct PerEndpointCircuitBreakers {
 }
 
 /// The share of requests that may be retries.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct RetryBudget {
     /// Share of the active and pending requests that may be retries: `numerator: 20` allows 20 %.
     pub percent: Fraction,

@@ -10,17 +10,11 @@ use crate::api::backend::proxy_protocol::ProxyProtocol;
 use crate::api::backend::retry::Retry;
 use crate::api::backend::tcp_keepalive::TcpKeepalive;
 use crate::api::backend::timeout::Timeout;
-use crate::api::schema::constraints::Group;
-use crate::api::schema::constraints::Kind;
-use crate::api::schema::constraints::NamespaceName;
-use crate::api::schema::constraints::ObjectName;
-use crate::api::schema::rules::PRECONNECT_BALANCERS;
-use crate::api::schema::rules::SERVICE_NEEDS_PORT;
-use schemars::JsonSchema;
+use crate::api::schema::constraints::{Group, Kind, NamespaceName, ObjectName};
+use crate::api::schema::rules::{PRECONNECT_BALANCERS, SERVICE_NEEDS_PORT};
 
 /// A backend, its share of the requests, and whether it is only a fallback.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [SERVICE_NEEDS_PORT]))]
 pub struct EnvoyBackendRef {
     /// API group of the backend: empty (the default) for a Service, `gateway.envoyproxy.io` for a Backend,
@@ -49,8 +43,7 @@ pub struct EnvoyBackendRef {
 }
 
 /// Settings for connections and requests to backends.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [PRECONNECT_BALANCERS]))]
 pub struct ClusterSettings {
     /// How an endpoint is chosen for each request. When absent, `LeastRequest`: the less busy of two random endpoints.

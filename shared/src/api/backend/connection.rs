@@ -2,11 +2,9 @@
 
 use crate::api::kubernetes::quantity::Quantity;
 use crate::api::schema::constraints::Bytes;
-use schemars::JsonSchema;
 
 /// Buffers and preconnecting for connections to backends.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct BackendConnection {
     /// How much data the proxy buffers per connection before it pauses the sender, such as `64Ki`. 32Ki when absent. A
     /// larger buffer speeds up large transfers, but uses more memory per connection.
@@ -20,8 +18,7 @@ pub struct BackendConnection {
 }
 
 /// How many connections are opened in advance.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct PreconnectPolicy {
     /// Connections to keep to each endpoint, as a percentage of those its requests need, from 100 (no spare ones) to
     /// 300. Suits high-traffic backends.

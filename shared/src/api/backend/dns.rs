@@ -2,11 +2,9 @@
 
 use crate::api::duration::Duration;
 use crate::api::schema::string_enum::string_enum;
-use schemars::JsonSchema;
 
 /// How backend hostnames are resolved.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct Dns {
     /// How often hostnames are resolved when `respectDnsTtl` is false, or when the last DNS response had no TTL. 30s
     /// when absent.

@@ -2,17 +2,14 @@
 
 use crate::api::duration::Duration;
 use crate::api::envoy_proxy::health_check_log::ProxyHealthCheckLog;
-use crate::api::schema::constraints::DnsName;
-use crate::api::schema::constraints::HttpStatus;
-use crate::api::schema::rules::exactly_for;
-use crate::api::schema::rules::rule;
+use crate::api::schema::constraints::{DnsName, HttpStatus};
+use crate::api::schema::rules::{exactly_for, rule};
 use crate::api::schema::string_enum::string_enum;
 use k8s_openapi::ByteString;
 use schemars::JsonSchema;
 
 /// Health checks, which keep requests away from unhealthy endpoints.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct HealthCheck {
     /// Sends probes to all endpoints. Endpoints that fail them get no requests.
     pub active: Option<ActiveHealthCheck>,
@@ -73,8 +70,7 @@ string_enum! {
 }
 
 /// Outlier detection: endpoints that fail too often are ejected, and get no requests for a while.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct PassiveHealthCheck {
     /// Counts connection failures and timeouts separately from error responses of the endpoint. When absent or false,
     /// they all count as 5xx.
@@ -111,8 +107,7 @@ pub struct PassiveHealthCheck {
 }
 
 /// The HTTP probe request and the expected response.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "!has(self.requestBody) || (has(self.method) && self.method.upperAscii() in ['POST','PUT'])",
@@ -142,8 +137,7 @@ pub struct HttpActiveHealthChecker {
 }
 
 /// The data that a TCP probe sends and expects.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct TcpActiveHealthChecker {
     /// Data to send. When absent, the probe succeeds if the endpoint accepts the connection.
     pub send: Option<ActiveHealthCheckPayload>,
@@ -152,16 +146,14 @@ pub struct TcpActiveHealthChecker {
 }
 
 /// Options for gRPC probes.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct GrpcActiveHealthChecker {
     /// Name of the gRPC service to check. When absent, the health of the whole server is checked.
     pub service: Option<String>,
 }
 
 /// A port to probe instead of each endpoint's own port.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct HealthCheckOverrides {
     /// Port to probe. Required.
     #[schemars(range(min = 1, max = 65535))]

@@ -5,11 +5,9 @@ use crate::api::kubernetes::quantity::Quantity;
 use crate::api::schema::constraints::Bytes;
 use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
-use schemars::JsonSchema;
 
 /// HTTP/2 options.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct Http2Settings {
     /// Flow-control window of a stream: how much data the peer may send for one request before the proxy has read any
     /// of it. From 65535 bytes to 2Gi minus one byte, 64Ki when absent. A larger window speeds up large transfers over
@@ -39,8 +37,7 @@ string_enum! {
 }
 
 /// When PING frames are sent, and the timeout for the reply.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "!has(self.timeout) || !has(self.interval) || duration(self.timeout) < duration(self.interval)",

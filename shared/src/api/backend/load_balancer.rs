@@ -1,14 +1,10 @@
 //! Load balancing over the endpoints of a cluster.
 
 use crate::api::duration::Duration;
-use crate::api::schema::constraints::ModuleName;
-use crate::api::schema::constraints::ObjectName;
-use crate::api::schema::rules::exactly_for;
-use crate::api::schema::rules::rule;
+use crate::api::schema::constraints::{ModuleName, ObjectName};
+use crate::api::schema::rules::{exactly_for, rule};
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -113,24 +109,21 @@ string_enum! {
 }
 
 /// A header to hash.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct Header {
     /// Name of the header.
     pub name: String,
 }
 
 /// A query parameter to hash.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct QueryParam {
     /// Name of the query parameter.
     pub name: String,
 }
 
 /// How endpoint weights are computed from the load that endpoints report with ORCA.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct BackendUtilization {
     /// How long an endpoint must have been reporting before its reports are used. 10s when absent.
     pub blackout_period: Option<Duration>,
@@ -154,8 +147,7 @@ pub struct BackendUtilization {
 }
 
 /// A load balancer implemented by a dynamic module.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct DynamicModuleLbPolicy {
     /// Name of the module, as in `dynamicModules` of the EnvoyProxy.
     #[schemars(with = "ModuleName")]
@@ -168,8 +160,7 @@ pub struct DynamicModuleLbPolicy {
 }
 
 /// Lets a request select its endpoint.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct EndpointOverride {
     /// Where to read the endpoint from, tried in order.
     #[schemars(length(min = 1, max = 10), !default, !skip_serializing_if)]
@@ -177,8 +168,7 @@ pub struct EndpointOverride {
 }
 
 /// A place in the request to read the endpoint from.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct EndpointOverrideExtractFrom {
     /// Name of a header that holds an address and port, such as `10.0.0.5:8080` or `[2001:db8::5]:8080`. Further
     /// comma-separated addresses are used for retries.
@@ -186,8 +176,7 @@ pub struct EndpointOverrideExtractFrom {
 }
 
 /// Ramps up traffic to new endpoints gradually.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct SlowStart {
     /// How long it takes until a new endpoint gets its full share.
     #[schemars(!default, !skip_serializing_if)]
@@ -195,8 +184,7 @@ pub struct SlowStart {
 }
 
 /// How requests are distributed across zones.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ZoneAware {
     /// Prefers endpoints in the proxy's own zone, as long as that doesn't overload them. Not with `ConsistentHash` and
     /// `BackendUtilization`.
@@ -207,8 +195,7 @@ pub struct ZoneAware {
 }
 
 /// A zone's share of the requests.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct WeightedZoneConfig {
     /// Name of the zone, as in the label `topology.kubernetes.io/zone` of its nodes.
     pub zone: String,
@@ -219,8 +206,7 @@ pub struct WeightedZoneConfig {
 }
 
 /// A cookie to hash.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct Cookie {
     /// Name of the cookie.
     pub name: String,
@@ -232,8 +218,7 @@ pub struct Cookie {
 }
 
 /// How load reports are requested from endpoints.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct OutOfBandReporting {
     /// How often endpoints should report. 10s when absent.
     #[schemars(extend("x-kubernetes-validations" = [
@@ -249,8 +234,7 @@ pub struct OutOfBandReporting {
 }
 
 /// When requests stay in the proxy's own zone.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct PreferLocalZone {
     /// Keeps all requests in the local zone, even if its endpoints then get more than their share. When absent, some
     /// requests go to other zones if the local one has too few endpoints.
@@ -264,8 +248,7 @@ pub struct PreferLocalZone {
 }
 
 /// When all requests stay in the proxy's own zone.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ForceLocalZone {
     /// Minimum number of endpoints in the local zone for this to apply. 1 when absent.
     #[schemars(extend("minimum" = null))]

@@ -15,19 +15,14 @@ pub mod tls;
 
 use crate::api::kubernetes::condition::Condition;
 use crate::api::kubernetes::metadata::{ObjectMeta, object};
-use crate::api::schema::constraints::DnsName;
-use crate::api::schema::constraints::IpAddress;
+use crate::api::schema::constraints::{DnsName, IpAddress};
 use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
-use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
 use tls::BackendTlsSettings;
 
 /// A backend other than a Service: IP addresses, hostnames, Unix sockets, or the host named in each request. Needs
 /// `extensionApis.enableBackend` in the controller's configuration.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct Backend {
     /// Name, namespace, labels and annotations.
     #[serde(default)]
@@ -42,8 +37,7 @@ pub struct Backend {
 }
 
 /// The endpoints of a Backend and how to connect to them.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "self.type != 'DynamicResolver' || !has(self.endpoints)",
@@ -85,8 +79,7 @@ pub struct BackendSpec {
 }
 
 /// One endpoint. Exactly one of `fqdn`, `ip` and `unix` is set.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("(has(self.fqdn) || has(self.ip) || has(self.unix))", "set one of fqdn, ip and unix"),
     rule(
@@ -120,8 +113,7 @@ string_enum! {
 }
 
 /// Whether a Backend can be used.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct BackendStatus {
     /// `Accepted` when the Backend can be used, `Invalid` with the cause when it can't.
     #[schemars(length(max = 8), extend("x-kubernetes-list-map-keys" = ["type"], "x-kubernetes-list-type" = "map"))]
@@ -137,8 +129,7 @@ string_enum! {
 }
 
 /// A hostname and a port.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct FqdnEndpoint {
     /// The hostname, with at least one dot, such as `db.example.com`.
     #[schemars(length(min = 1, max = 253))]
@@ -150,8 +141,7 @@ pub struct FqdnEndpoint {
 }
 
 /// An address and a port.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct IpEndpoint {
     /// An IPv4 or IPv6 address. Loopback addresses are rejected, because they point at the proxy itself.
     #[schemars(with = "IpAddress")]
@@ -162,8 +152,7 @@ pub struct IpEndpoint {
 }
 
 /// A socket in the file system of the proxy.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct UnixSocket {
     /// Path of the socket, at most 108 characters long. The proxy's pod has to mount it.
     #[schemars(extend("x-kubernetes-validations" = [

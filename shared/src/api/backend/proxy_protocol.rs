@@ -2,8 +2,7 @@
 
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The PROXY protocol, which passes the client's address to backends.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -3,11 +3,9 @@
 use crate::api::duration::Duration;
 use crate::api::schema::constraints::HttpStatus;
 use crate::api::schema::string_enum::string_enum;
-use schemars::JsonSchema;
 
 /// When and how often failed requests are retried.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct Retry {
     /// Maximum number of retries for a request. 2 when absent.
     #[schemars(range(min = 0), extend("default" = 2))]
@@ -23,8 +21,7 @@ pub struct Retry {
 }
 
 /// Failures that trigger a retry.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct RetryOn {
     /// Types of failure, such as `connect-failure`, `reset`, `5xx`, `gateway-error` (502, 503 and 504) or
     /// `retriable-status-codes` (see `httpStatusCodes`). With most of them, the backend may process a request twice,
@@ -55,8 +52,7 @@ string_enum! {
 }
 
 /// The timeout of each attempt, and the backoff between attempts.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct PerRetryPolicy {
     /// Timeout of a single attempt. When absent, only the overall request timeout applies.
     pub timeout: Option<Duration>,
@@ -65,8 +61,7 @@ pub struct PerRetryPolicy {
 }
 
 /// Backoff between attempts. The delays are random and grow with each attempt.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct BackOffPolicy {
     /// Upper bound of the first delay. The following bounds are 2, 4, 8 times as long. 25ms when absent.
     pub base_interval: Option<Duration>,

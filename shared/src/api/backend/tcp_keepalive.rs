@@ -1,11 +1,9 @@
 //! TCP keepalive of a connection.
 
 use crate::api::duration::Duration;
-use schemars::JsonSchema;
 
 /// TCP keep-alive probes on idle connections. Times are whole seconds.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct TcpKeepalive {
     /// Closes the connection after this many unanswered probes. 9 when absent.
     #[schemars(extend("minimum" = null))]

@@ -1,11 +1,9 @@
 //! Timeouts towards backends.
 
 use crate::api::duration::Duration;
-use schemars::JsonSchema;
 
 /// Timeouts for connections and requests to backends, including idle timeouts.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct Timeout {
     /// Connection timeouts, for any protocol.
     pub tcp: Option<TcpTimeout>,
@@ -14,16 +12,14 @@ pub struct Timeout {
 }
 
 /// Timeouts for connections to backends.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct TcpTimeout {
     /// Timeout for connecting to an endpoint, including the TLS handshake. 10s when absent.
     pub connect_timeout: Option<Duration>,
 }
 
 /// Timeouts for HTTP connections and requests to backends.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct HttpTimeout {
     /// Closes a connection that has had no requests for this long. 1h when absent, `0s` for never.
     pub connection_idle_timeout: Option<Duration>,

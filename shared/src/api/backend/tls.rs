@@ -1,17 +1,12 @@
 //! TLS towards backends: versions, ciphers, trust and the client certificate.
 
-use crate::api::gateway_api::references::LocalObjectReference;
-use crate::api::gateway_api::references::SecretObjectReference;
+use crate::api::gateway_api::references::{LocalObjectReference, SecretObjectReference};
 use crate::api::schema::constraints::DnsName;
-use crate::api::schema::rules::CIPHERS_BELOW_TLS_1_3;
-use crate::api::schema::rules::TLS_VERSIONS_IN_ORDER;
-use crate::api::schema::rules::rule;
+use crate::api::schema::rules::{CIPHERS_BELOW_TLS_1_3, TLS_VERSIONS_IN_ORDER, rule};
 use crate::api::schema::string_enum::string_enum;
-use schemars::JsonSchema;
 
 /// TLS to the endpoints of a Backend, and how their certificates are verified.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "!(has(self.caCertificateRefs) && size(self.caCertificateRefs) > 0 && has(self.wellKnownCACertificates) \
@@ -97,8 +92,7 @@ string_enum! {
 }
 
 /// TLS settings for all backends that use TLS, and the client certificate presented to them.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     CIPHERS_BELOW_TLS_1_3,
     TLS_VERSIONS_IN_ORDER,

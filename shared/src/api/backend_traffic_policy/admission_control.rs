@@ -4,11 +4,9 @@ use crate::api::duration::Duration;
 use crate::api::schema::constraints::HttpStatus;
 use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
-use schemars::JsonSchema;
 
 /// Rejects a share of the requests while too many are failing. Each proxy decides independently.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "!has(self.minSuccessRate) || (self.minSuccessRate >= 1 && self.minSuccessRate <= 100)",
@@ -44,8 +42,7 @@ pub struct AdmissionControl {
 }
 
 /// Which responses are successes.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct AdmissionControlSuccessCriteria {
     /// Which responses to plain HTTP requests are successes.
     pub http: Option<HttpSuccessCriteria>,
@@ -54,8 +51,7 @@ pub struct AdmissionControlSuccessCriteria {
 }
 
 /// Which responses to plain HTTP requests are successes.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct HttpSuccessCriteria {
     /// Status codes that count as successes, such as 200. All others are failures. When absent, all codes below 500 are
     /// successes.
@@ -64,8 +60,7 @@ pub struct HttpSuccessCriteria {
 }
 
 /// Which responses to gRPC requests are successes.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct GrpcSuccessCriteria {
     /// gRPC statuses that count as successes. All others are failures. When absent, the failures are
     /// `DeadlineExceeded`, `ResourceExhausted`, `Aborted`, `Internal`, `Unavailable` and `DataLoss`.

@@ -5,13 +5,11 @@ use crate::api::schema::constraints::Bytes;
 use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// Bandwidth limits for requests and responses. They apply separately to each proxy, and to each entry in a route's
 /// `matches`.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("has(self.request) || has(self.response)", "set request, response or both"),
 ]))]
@@ -41,8 +39,7 @@ pub struct BandwidthLimitResponseConfig {
 }
 
 /// Trailers that report how long data was delayed.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct BandwidthLimitResponseTrailers {
     /// Prefix for the trailer names: `x-shop` gives, for example, `x-shop-bandwidth-response-delay-ms`. No prefix when
     /// absent.

@@ -4,8 +4,6 @@ use crate::api::kubernetes::quantity::Quantity;
 use crate::api::schema::constraints::Bytes;
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
 
 /// A compression algorithm, and which responses it applies to.
 #[apply(serde_object!)]
@@ -34,16 +32,13 @@ string_enum! {
 }
 
 /// Brotli; it has no settings.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct BrotliCompressor {}
 
 /// Gzip; it has no settings.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct GzipCompressor {}
 
 /// Zstandard; it has no settings.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct ZstdCompressor {}

@@ -2,11 +2,9 @@
 
 use crate::api::duration::Duration;
 use crate::api::schema::rules::rule;
-use schemars::JsonSchema;
 
 /// Deliberately injected delays and errors.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("has(self.delay) || has(self.abort)", "set delay, abort or both"),
 ]))]
@@ -18,8 +16,7 @@ pub struct FaultInjection {
 }
 
 /// A delay injected into requests.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct FaultInjectionDelay {
     /// How long requests are delayed.
     #[schemars(!default, !skip_serializing_if)]
@@ -30,8 +27,7 @@ pub struct FaultInjectionDelay {
 }
 
 /// Requests that are answered with an error.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("!(has(self.httpStatus) && has(self.grpcStatus))", "set httpStatus or grpcStatus, not both"),
     rule("has(self.httpStatus) || has(self.grpcStatus)", "set httpStatus or grpcStatus"),

@@ -20,28 +20,21 @@ use crate::api::backend::timeout::Timeout;
 use crate::api::envoy_proxy::RoutingType;
 use crate::api::envoy_proxy::kubernetes_infra::MergeType;
 use crate::api::envoy_proxy::tracing::Tracing;
-use crate::api::kubernetes::metadata::ObjectMeta;
-use crate::api::kubernetes::metadata::object;
+use crate::api::kubernetes::metadata::{ObjectMeta, object};
 use crate::api::kubernetes::quantity::Quantity;
 use crate::api::policy::status::PolicyStatus;
-use crate::api::policy::target::LocalPolicyTargetReferenceWithSectionName;
-use crate::api::policy::target::TargetSelector;
+use crate::api::policy::target::{LocalPolicyTargetReferenceWithSectionName, TargetSelector};
 use crate::api::schema::constraints::Bytes;
-use crate::api::schema::rules::MERGED_NOT_REPLACED;
-use crate::api::schema::rules::PRECONNECT_BALANCERS;
-use crate::api::schema::rules::rule;
-use crate::api::schema::rules::target_rules;
+use crate::api::schema::rules::{MERGED_NOT_REPLACED, PRECONNECT_BALANCERS, rule, target_rules};
 use admission_control::AdmissionControl;
 use bandwidth_limit::BandwidthLimitSpec;
 use compression::Compression;
 use fault_injection::FaultInjection;
 use rate_limit::RateLimitSpec;
 use response_override::ResponseOverride;
-use schemars::JsonSchema;
 
 /// Configures how routes send requests to their backends: load balancing, retries, timeouts, health checks and limits.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct BackendTrafficPolicy {
     /// Name, namespace, labels and annotations.
     #[serde(default)]
@@ -54,8 +47,7 @@ pub struct BackendTrafficPolicy {
 }
 
 /// The targets and settings of a BackendTrafficPolicy. The cluster settings are inlined as its own fields.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = target_rules(
     &["Gateway", "ListenerSet", "HTTPRoute", "GRPCRoute", "UDPRoute", "TCPRoute", "TLSRoute"],
     &["HTTPRoute", "GRPCRoute", "UDPRoute", "TCPRoute", "TLSRoute"],
@@ -140,8 +132,7 @@ pub struct BackendTrafficPolicySpec {
 }
 
 /// A protocol that clients may upgrade to.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("!has(self.connect) || self.type == 'CONNECT'", "connect needs type CONNECT"),
 ]))]
@@ -153,8 +144,7 @@ pub struct ProtocolUpgradeConfig {
 }
 
 /// What happens to CONNECT requests.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ConnectConfig {
     /// Terminates the CONNECT request at the proxy, and forwards only the tunneled data to the backend. When absent or
     /// false, the CONNECT request itself is forwarded.
@@ -162,8 +152,7 @@ pub struct ConnectConfig {
 }
 
 /// The size limit for buffered requests.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct RequestBuffer {
     /// Maximum size of a request, such as `1Mi`. Larger ones get 413. Required. The proxy needs this much memory for
     /// each concurrent request.
@@ -172,8 +161,7 @@ pub struct RequestBuffer {
 }
 
 /// Tracing and statistics of the routes.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct BackendTelemetry {
     /// Which requests are traced, and what is recorded about them.
     pub tracing: Option<Tracing>,
@@ -182,8 +170,7 @@ pub struct BackendTelemetry {
 }
 
 /// Statistics of the routes.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct BackendMetrics {
     /// Enables per-route statistics under this name. The placeholders `%ROUTE_KIND%`, `%ROUTE_NAMESPACE%`,
     /// `%ROUTE_NAME%` and `%ROUTE_RULE_NAME%` are substituted. Off when absent.

@@ -5,8 +5,7 @@ use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
 use crate::api::security_policy::authorization::PathMatch;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 string_enum! {
     /// The unit of time of a rate limit.
@@ -30,8 +29,7 @@ string_enum! {
 }
 
 /// Global and local rate limits.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct RateLimitSpec {
     /// Deprecated: omit it, and both `global` and `local` apply. If set, only the one it names applies.
     pub r#type: Option<RateLimitType>,
@@ -61,8 +59,7 @@ pub struct GlobalRateLimit {
 }
 
 /// Limits that apply to each proxy separately.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct LocalRateLimit {
     /// The limits. If a request matches several rules, the strictest applies. One rule may omit `clientSelectors`: it
     /// applies to requests that match no other rule.
@@ -103,8 +100,7 @@ pub struct RateLimitRule {
 }
 
 /// Conditions for requests, all of which must be met.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "has(self.headers) || has(self.methods) || has(self.path) || has(self.sourceCIDR) || has(self.queryParams)",
@@ -128,8 +124,7 @@ pub struct RateLimitSelectCondition {
 }
 
 /// A header that a request must have.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct RateLimitHeaderMatch {
     /// How the header is matched. `Exact` (the default): it equals `value`. `RegularExpression`: it matches the RE2
     /// pattern in `value`. `Distinct`: any value matches, and each value has its own counter.
@@ -158,8 +153,7 @@ pub struct RateLimitMethodMatch {
 }
 
 /// An address range that the client must be in.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct RateLimitSourceMatch {
     /// `Exact` (the default): all clients in the range share one counter. `Distinct`: each address has its own counter.
     #[schemars(extend("default" = "Exact"))]
@@ -173,8 +167,7 @@ pub struct RateLimitSourceMatch {
 }
 
 /// A query parameter that a request must have.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct RateLimitQueryParamMatch {
     /// How the parameter is matched. `Exact` (the default): it equals `value`. `RegularExpression`: it matches the RE2
     /// pattern in `value`. `Distinct`: any value matches, and each value has its own counter.
@@ -233,8 +226,7 @@ pub struct RateLimitValue {
 }
 
 /// The location of a limit in dynamic metadata.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct RateLimitValueMetadata {
     /// Namespace of the metadata, usually the name of the filter that writes it.
     #[schemars(length(min = 1))]
@@ -245,8 +237,7 @@ pub struct RateLimitValueMetadata {
 }
 
 /// How much of a limit a request uses up.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct RateLimitCost {
     /// Cost charged when the request arrives. 1 when absent. If less than that remains, the request is rejected.
     pub request: Option<RateLimitCostSpecifier>,
@@ -279,8 +270,7 @@ string_enum! {
 }
 
 /// The location of a cost in dynamic metadata.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct RateLimitCostMetadata {
     /// Namespace of the metadata, usually the name of the filter that writes it.
     pub namespace: String,

@@ -1,20 +1,14 @@
 //! Response overrides, and bodies of responses that the proxy generates.
 
-use crate::api::gateway_api::http_route_rule_filter::HttpHeaderFilter;
-use crate::api::gateway_api::http_route_rule_filter::HttpPathModifier;
+use crate::api::gateway_api::http_route_rule_filter::{HttpHeaderFilter, HttpPathModifier};
 use crate::api::gateway_api::references::LocalObjectReference;
-use crate::api::schema::constraints::DnsName;
-use crate::api::schema::constraints::HeaderName;
+use crate::api::schema::constraints::{DnsName, HeaderName};
 use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
 use crate::api::string_match::StringMatch;
-use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
 
 /// A body, given here or in a ConfigMap.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("(!has(self.type) || self.type == 'Inline')? has(self.inline) : true", "type Inline needs inline"),
     rule("(has(self.type) && self.type == 'ValueRef')? has(self.valueRef) : true", "type ValueRef needs valueRef"),
@@ -48,8 +42,7 @@ string_enum! {
 }
 
 /// Which responses to replace, and their replacement.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "(has(self.response) && !has(self.redirect)) || (!has(self.response) && has(self.redirect))",
@@ -70,8 +63,7 @@ pub struct ResponseOverride {
 }
 
 /// Responses that are replaced: they must meet both conditions.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("has(self.statusCodes) || has(self.responseHeaders)", "set statusCodes, responseHeaders or both"),
 ]))]
@@ -85,8 +77,7 @@ pub struct CustomResponseMatch {
 }
 
 /// A status or a range of them.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("(!has(self.type) || self.type == 'Value')? has(self.value) : true", "type Value needs value"),
     rule("(has(self.type) && self.type == 'Range')? has(self.range) : true", "type Range needs range"),
@@ -111,8 +102,7 @@ string_enum! {
 }
 
 /// An inclusive range of status codes.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [rule("self.end > self.start", "end must be above start")]))]
 pub struct StatusCodeRange {
     /// The first status, such as 500.
@@ -124,8 +114,7 @@ pub struct StatusCodeRange {
 }
 
 /// A header that a response must have to be replaced.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct ResponseOverrideHeaderMatch {
     /// Name of the header.
     #[schemars(with = "HeaderName")]
@@ -135,8 +124,7 @@ pub struct ResponseOverrideHeaderMatch {
 }
 
 /// The new response.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct CustomResponse {
     /// The header `Content-Type` of the new response, such as `text/html`.
     pub content_type: Option<String>,
@@ -151,8 +139,7 @@ pub struct CustomResponse {
 }
 
 /// The URL that the new response is fetched from.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct CustomRedirect {
     /// Scheme of the URL: `http` or `https`. That of the request when absent.
     #[schemars(extend("enum" = ["http", "https"]))]

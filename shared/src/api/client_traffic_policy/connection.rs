@@ -4,11 +4,9 @@ use crate::api::duration::Duration;
 use crate::api::kubernetes::quantity::Quantity;
 use crate::api::schema::constraints::Bytes;
 use crate::api::schema::rules::rule;
-use schemars::JsonSchema;
 
 /// Limits and buffers of connections that clients open.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ClientConnection {
     /// Limits the number of concurrent connections, their lifetime, and the requests per connection.
     pub connection_limit: Option<ConnectionLimit>,
@@ -26,8 +24,7 @@ pub struct ClientConnection {
 }
 
 /// Limits on the number of connections, their lifetime, and the requests on them.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("!has(self.closeDelay) || has(self.value)", "closeDelay needs value"),
 ]))]
@@ -50,8 +47,7 @@ pub struct ConnectionLimit {
 }
 
 /// Timeouts for client connections and requests, including idle timeouts.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ClientTimeout {
     /// Connection timeouts, for any protocol.
     pub tcp: Option<TcpClientTimeout>,
@@ -60,8 +56,7 @@ pub struct ClientTimeout {
 }
 
 /// Timeouts for connections from clients.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct TcpClientTimeout {
     /// Closes a connection of a TCPRoute or TLSRoute when nothing is sent on it for this long. 1h when absent, `0s` for
     /// never. For HTTP see `http.idleTimeout`.
@@ -74,8 +69,7 @@ pub struct TcpClientTimeout {
 }
 
 /// Timeouts for HTTP connections and requests from clients.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct HttpClientTimeout {
     /// How long a client may take to send a whole request with its body, before it gets 408. No limit when absent.
     pub request_received_timeout: Option<Duration>,

@@ -7,32 +7,23 @@ pub mod tls;
 use crate::api::backend::http2::Http2Settings;
 use crate::api::backend::tcp_keepalive::TcpKeepalive;
 use crate::api::gateway_api::http_route_rule_filter::HttpHeader;
-use crate::api::kubernetes::metadata::ObjectMeta;
-use crate::api::kubernetes::metadata::object;
+use crate::api::kubernetes::metadata::{ObjectMeta, object};
 use crate::api::policy::status::PolicyStatus;
-use crate::api::policy::target::LocalPolicyTargetReferenceWithSectionName;
-use crate::api::policy::target::TargetSelector;
-use crate::api::schema::rules::rule;
-use crate::api::schema::rules::target_rules;
+use crate::api::policy::target::{LocalPolicyTargetReferenceWithSectionName, TargetSelector};
+use crate::api::schema::rules::{rule, target_rules};
 use crate::api::schema::string_enum::string_enum;
 use crate::api::string_match::StringMatch;
-use connection::ClientConnection;
-use connection::ClientTimeout;
-use requests::ClientIpDetectionSettings;
-use requests::HealthCheckSettings;
-use requests::PathEscapedSlashAction;
-use requests::RequestIdAction;
-use requests::WithUnderscoresAction;
-use requests::XfccCertData;
-use requests::XfccForwardMode;
+use connection::{ClientConnection, ClientTimeout};
+use requests::{
+    ClientIpDetectionSettings, HealthCheckSettings, PathEscapedSlashAction, RequestIdAction, WithUnderscoresAction,
+    XfccCertData, XfccForwardMode,
+};
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use tls::ClientTlsSettings;
 
 /// Configures how listeners handle clients: TLS, HTTP versions, headers, timeouts and limits.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ClientTrafficPolicy {
     /// Name, namespace, labels and annotations.
     #[serde(default)]
@@ -45,8 +36,7 @@ pub struct ClientTrafficPolicy {
 }
 
 /// What a ClientTrafficPolicy is attached to and what it sets.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = target_rules(
     &["Gateway", "ListenerSet"],
     &[],
@@ -98,8 +88,7 @@ pub struct ClientTrafficPolicySpec {
 }
 
 /// The PROXY protocol on client connections.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("minProperties" = 0))]
 pub struct ProxyProtocolSettings {
     /// Also accepts connections without the PROXY protocol header. Anyone who can reach the listener directly can then
@@ -108,8 +97,7 @@ pub struct ProxyProtocolSettings {
 }
 
 /// How paths are normalized before a route is chosen.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct PathSettings {
     /// How the escaped slashes `%2F` and `%5C` are handled. `UnescapeAndRedirect` (the default) redirects the client to
     /// the unescaped path, `UnescapeAndForward` continues with the unescaped path, `RejectRequest` responds with 400.
@@ -121,8 +109,7 @@ pub struct PathSettings {
 }
 
 /// Header handling for all requests and responses on a listener.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "!(has(self.preserveXRequestID) && has(self.requestID))",
@@ -157,8 +144,7 @@ pub struct HeaderSettings {
 }
 
 /// Changes to headers. Each header should be in only one of the lists.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct EnvoyHttpHeaderFilter {
     /// Sets these headers, replacing any existing values.
     #[schemars(length(min = 1, max = 64))]
@@ -181,8 +167,7 @@ pub struct EnvoyHttpHeaderFilter {
 }
 
 /// The client certificate details that backends get in the `X-Forwarded-Client-Cert` header.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "(has(self.certDetailsToAdd) && self.certDetailsToAdd.size() > 0) ? (self.mode == 'AppendForward' || \
@@ -203,8 +188,7 @@ pub struct XForwardedClientCert {
 }
 
 /// How the `Host` header is normalized.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct HostSettings {
     /// Removes the dot at the end of hosts such as `example.com.`. When absent or false, such requests don't match
     /// routes for `example.com`.
@@ -212,8 +196,7 @@ pub struct HostSettings {
 }
 
 /// Options for HTTP/1.1 and older versions.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct Http1Settings {
     /// Forwards trailers, the headers that follow a body. When absent or false, they are dropped.
     pub enable_trailers: Option<bool>,
@@ -230,8 +213,7 @@ pub struct Http1Settings {
 }
 
 /// HTTP/1.0 options.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct Http10Settings {
     /// Gives requests without a `Host` header the hostname of their listener, which must have one without a wildcard.
     /// When absent or false, such requests are refused.
@@ -243,8 +225,7 @@ pub struct Http10Settings {
 pub struct Http3Settings {}
 
 /// gRPC options.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct GrpcSettings {
     /// Enables gRPC-Web, which browsers use to call gRPC backends. When absent, it is enabled only on listeners with
     /// GRPCRoutes.

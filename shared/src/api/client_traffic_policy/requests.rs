@@ -4,8 +4,7 @@ use crate::api::schema::constraints::Cidr;
 use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 string_enum! {
     /// What happens to `%2F`, `%2f`, `%5C` and `%5c` in a path.
@@ -59,8 +58,7 @@ string_enum! {
 }
 
 /// How the client's address is determined. Set exactly one field.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "[has(self.xForwardedFor), has(self.customHeader), has(self.directSourceIP)].filter(x, x).size() == 1",
@@ -83,8 +81,7 @@ pub struct ClientIpDetectionSettings {
 pub struct DirectSourceIpSettings {}
 
 /// Which entry of `X-Forwarded-For` is the client's address. Set either `numTrustedHops` or `trustedCIDRs`.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "(has(self.numTrustedHops) && !has(self.trustedCIDRs)) || (!has(self.numTrustedHops) && \
@@ -108,8 +105,7 @@ pub struct XForwardedForSettings {
 }
 
 /// A header that holds the client's address.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct CustomHeaderExtensionSettings {
     /// Name of the header, such as `X-Real-IP`.
     #[schemars(length(min = 1, max = 255), regex(pattern = "^[A-Za-z0-9-]+$"))]
@@ -120,8 +116,7 @@ pub struct CustomHeaderExtensionSettings {
 }
 
 /// A path on which the proxy itself answers health checks.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct HealthCheckSettings {
     /// The path, such as `/healthz`. The proxy answers requests for exactly this path with 200, or with 503 while it
     /// shuts down. They never reach a route.

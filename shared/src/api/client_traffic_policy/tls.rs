@@ -1,21 +1,15 @@
 //! TLS with clients in ClientTrafficPolicy.
 
-use crate::api::backend::tls::AlpnProtocol;
-use crate::api::backend::tls::TlsFingerprintType;
-use crate::api::backend::tls::TlsVersion;
+use crate::api::backend::tls::{AlpnProtocol, TlsFingerprintType, TlsVersion};
 use crate::api::gateway_api::references::SecretObjectReference;
-use crate::api::schema::rules::CIPHERS_BELOW_TLS_1_3;
-use crate::api::schema::rules::TLS_VERSIONS_IN_ORDER;
-use crate::api::schema::rules::rule;
+use crate::api::schema::rules::{CIPHERS_BELOW_TLS_1_3, TLS_VERSIONS_IN_ORDER, rule};
 use crate::api::schema::string_enum::string_enum;
 use crate::api::string_match::StringMatch;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// TLS with clients: versions, ciphers and client certificates.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     CIPHERS_BELOW_TLS_1_3,
     TLS_VERSIONS_IN_ORDER,
@@ -47,8 +41,7 @@ pub struct ClientTlsSettings {
 }
 
 /// How client certificates are verified.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "!has(self.allowExpiredCertificate) || !self.allowExpiredCertificate || !has(self.mode) || self.mode in \
@@ -94,8 +87,7 @@ string_enum! {
 }
 
 /// Subject alternative names. The certificate must match one of them.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct SubjectAltNames {
     /// DNS names, such as `client.example.com`.
     pub dns_names: Vec<StringMatch>,
@@ -110,8 +102,7 @@ pub struct SubjectAltNames {
 }
 
 /// A subject alternative name of another type.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct OtherSanMatch {
     /// Object identifier (OID) of the name's type, such as `1.3.6.1.4.1.311.20.2.3`.
     pub oid: String,
@@ -135,8 +126,7 @@ pub struct CrlContext {
 }
 
 /// TLS session settings for returning clients.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct Session {
     /// Methods of TLS session resumption to enable. A session can only be resumed on the proxy that created it, so this
     /// helps less the more proxies there are. None when absent.
@@ -144,8 +134,7 @@ pub struct Session {
 }
 
 /// Methods of TLS session resumption.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct SessionResumption {
     /// Resumption with session tickets, which clients store. Set it to `{}`.
     pub stateless: Option<StatelessTlsSessionResumption>,

@@ -1,16 +1,11 @@
 //! External processors.
 
-use crate::api::backend::cluster_settings::ClusterSettings;
-use crate::api::backend::cluster_settings::EnvoyBackendRef;
+use crate::api::backend::cluster_settings::{ClusterSettings, EnvoyBackendRef};
 use crate::api::duration::Duration;
 use crate::api::gateway_api::references::BackendObjectReference;
 use crate::api::schema::constraints::ErrorStatus;
-use crate::api::schema::rules::BACKEND_GROUPS;
-use crate::api::schema::rules::BACKEND_KINDS;
-use crate::api::schema::rules::ONLY_BACKEND_REFS;
-use crate::api::schema::rules::rule;
+use crate::api::schema::rules::{BACKEND_GROUPS, BACKEND_KINDS, ONLY_BACKEND_REFS, rule};
 use crate::api::schema::string_enum::string_enum;
-use schemars::JsonSchema;
 
 string_enum! {
     /// How a body is sent to an external processor.
@@ -24,8 +19,7 @@ string_enum! {
 
 /// A gRPC service that inspects and modifies requests and responses. It implements
 /// `envoy.service.ext_proc.v3.ExternalProcessor`.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     ONLY_BACKEND_REFS,
     BACKEND_KINDS,
@@ -73,8 +67,7 @@ pub struct ExtProc {
 }
 
 /// Which parts of requests and responses are sent to an external processor.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ExtProcProcessingMode {
     /// Sends request headers to the service, plus the body and attributes if configured here. When absent, no part of
     /// the request is sent.
@@ -88,8 +81,7 @@ pub struct ExtProcProcessingMode {
 }
 
 /// The parts of a request or response that are sent to the service in addition to headers.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ProcessingModeOptions {
     /// How the body is sent; when absent, it is not sent. `Streamed` sends chunks as they arrive. `Buffered` sends the
     /// whole body and fails if it exceeds Envoy's buffer; `BufferedPartial` sends the part that fits instead.
@@ -103,8 +95,7 @@ pub struct ProcessingModeOptions {
 }
 
 /// Envoy dynamic metadata that an external processor may read and write.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ExtProcMetadata {
     /// Metadata namespaces that are sent to the service, such as `envoy.filters.http.jwt_authn`.
     pub accessible_namespaces: Vec<String>,

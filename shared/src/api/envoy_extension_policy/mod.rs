@@ -6,15 +6,10 @@ pub mod wasm;
 use crate::api::envoy_proxy::dynamic_module::DynamicModule;
 use crate::api::envoy_proxy::kubernetes_infra::MergeType;
 use crate::api::gateway_api::references::LocalObjectReference;
-use crate::api::kubernetes::metadata::ObjectMeta;
-use crate::api::kubernetes::metadata::object;
+use crate::api::kubernetes::metadata::{ObjectMeta, object};
 use crate::api::policy::status::PolicyStatus;
-use crate::api::policy::target::LocalPolicyTargetReferenceWithSectionName;
-use crate::api::policy::target::TargetSelector;
-use crate::api::schema::rules::INLINE_OR_VALUE_REF;
-use crate::api::schema::rules::MERGED_NOT_REPLACED;
-use crate::api::schema::rules::rule;
-use crate::api::schema::rules::target_rules;
+use crate::api::policy::target::{LocalPolicyTargetReferenceWithSectionName, TargetSelector};
+use crate::api::schema::rules::{INLINE_OR_VALUE_REF, MERGED_NOT_REPLACED, rule, target_rules};
 use crate::api::schema::string_enum::string_enum;
 use ext_proc::ExtProc;
 use schemars::JsonSchema;
@@ -23,8 +18,7 @@ use wasm::Wasm;
 
 /// Runs your own code, inside Envoy or as an external service, on the requests and responses of a Gateway, listener or
 /// route.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct EnvoyExtensionPolicy {
     /// Name, namespace, labels and annotations.
     #[serde(default)]
@@ -37,8 +31,7 @@ pub struct EnvoyExtensionPolicy {
 }
 
 /// The targets and extensions of an EnvoyExtensionPolicy.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = target_rules(
     &["Gateway", "ListenerSet", "HTTPRoute", "GRPCRoute", "UDPRoute", "TCPRoute", "TLSRoute"],
     &["HTTPRoute", "GRPCRoute", "UDPRoute", "TCPRoute", "TLSRoute"],

@@ -1,12 +1,9 @@
 //! Wasm extensions in EnvoyExtensionPolicy.
 
 use crate::api::gateway_api::references::SecretObjectReference;
-use crate::api::schema::rules::exactly_for;
-use crate::api::schema::rules::rule;
+use crate::api::schema::rules::{exactly_for, rule};
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
 use serde_json::Value;
 
 /// A WebAssembly module.
@@ -58,8 +55,7 @@ string_enum! {
 }
 
 /// A module at a URL.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct HttpWasmCodeSource {
     /// URL of the file.
     #[schemars(regex(
@@ -73,8 +69,7 @@ pub struct HttpWasmCodeSource {
 }
 
 /// A module in an OCI image.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ImageWasmCodeSource {
     /// Name of the image, such as `registry.example.com/filter:v1`.
     pub url: String,
@@ -90,8 +85,7 @@ pub struct ImageWasmCodeSource {
 }
 
 /// Certificate validation for the server that hosts a module.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct WasmCodeSourceTlsConfig {
     /// Secret or ConfigMap with the CA certificates to trust.
     pub ca_certificate_ref: SecretObjectReference,
@@ -106,8 +100,7 @@ string_enum! {
 }
 
 /// Environment variables that a module can read.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct WasmEnv {
     /// Names of the Envoy process's environment variables to expose to the module.
     pub host_keys: Vec<String>,

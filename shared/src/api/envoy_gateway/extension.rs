@@ -1,19 +1,15 @@
 //! Extension servers in the EnvoyGateway configuration: their hooks and connection settings.
 
-use crate::api::backend::FqdnEndpoint;
-use crate::api::backend::IpEndpoint;
-use crate::api::backend::UnixSocket;
+use crate::api::backend::{FqdnEndpoint, IpEndpoint, UnixSocket};
 use crate::api::duration::Duration;
 use crate::api::gateway_api::fraction::Fraction;
 use crate::api::gateway_api::references::SecretObjectReference;
 use crate::api::kubernetes::quantity::Quantity;
 use crate::api::schema::string_enum::string_enum;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// An extension server: your own service that modifies the proxies' xDS configuration and handles custom kinds.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ExtensionManager {
     /// Name of the server in logs and metrics. Required, and must be unique, in `extensionManagers`.
     pub name: Option<String>,
@@ -61,16 +57,14 @@ impl GroupVersionKind {
 }
 
 /// The hooks for which an extension server is called.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ExtensionHooks {
     /// Hooks in xDS translation, where the server can inspect and modify the resources sent to proxies.
     pub xds_translator: Option<XdsTranslatorHooks>,
 }
 
 /// Address of an extension server. One of `fqdn`, `ip` and `unix` is required.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ExtensionService {
     /// Not used for extension servers.
     pub hostname: Option<String>,
@@ -93,8 +87,7 @@ pub struct ExtensionService {
 }
 
 /// The points in xDS translation at which an extension server is called.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct XdsTranslatorHooks {
     /// Has no effect: the server is never called before a resource is generated.
     pub pre: Vec<XdsTranslatorHook>,
@@ -118,8 +111,7 @@ string_enum! {
 }
 
 /// Certificates for the connection to an extension server.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ExtensionTls {
     /// Secret with the CA certificate that signs the server's certificate, under `tls.crt`.
     pub certificate_ref: SecretObjectReference,
@@ -129,8 +121,7 @@ pub struct ExtensionTls {
 }
 
 /// Retry settings for failed calls to an extension server.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ExtensionServiceRetry {
     /// Maximum number of attempts per call. 4 when absent.
     pub max_attempts: Option<i64>,
@@ -147,8 +138,7 @@ pub struct ExtensionServiceRetry {
 }
 
 /// Which resources are sent to an extension server in the `Translation` hook.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct TranslationConfig {
     /// Whether listeners are sent.
     pub listener: Option<ListenerTranslationConfig>,
@@ -161,32 +151,28 @@ pub struct TranslationConfig {
 }
 
 /// Whether an extension server gets listeners.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ListenerTranslationConfig {
     /// `true` sends all listeners. `false` when absent.
     pub include_all: Option<bool>,
 }
 
 /// Whether an extension server gets routes.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct RouteTranslationConfig {
     /// `true` sends all routes. `false` when absent.
     pub include_all: Option<bool>,
 }
 
 /// Whether an extension server gets clusters.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ClusterTranslationConfig {
     /// `false` sends no clusters. `true` when absent.
     pub include_all: Option<bool>,
 }
 
 /// Whether an extension server gets secrets.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct SecretTranslationConfig {
     /// `false` sends no secrets, which contain private keys. `true` when absent.
     pub include_all: Option<bool>,

@@ -16,12 +16,10 @@ use log_level::LogLevel;
 use provider::EnvoyGatewayProvider;
 use rate_limit::EnvoyGatewayRateLimit;
 use std::collections::BTreeMap;
-use telemetry::EnvoyGatewayMetrics;
-use telemetry::EnvoyGatewayTraces;
+use telemetry::{EnvoyGatewayMetrics, EnvoyGatewayTraces};
 
 /// The whole configuration file. Every part may be left out.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct EnvoyGateway {
     /// Which GatewayClasses the agent serves.
     pub gateway: Option<EnvoyGatewayController>,
@@ -57,8 +55,7 @@ pub struct EnvoyGateway {
 }
 
 /// Which GatewayClasses the agent serves.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct EnvoyGatewayController {
     /// The agent serves GatewayClasses with this `controllerName`. `gateway.envoyproxy.io/gatewayclass-controller` when
     /// absent. Agents in the same cluster need different names.
@@ -66,8 +63,7 @@ pub struct EnvoyGatewayController {
 }
 
 /// What the agent logs.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct EnvoyGatewayLogging {
     /// Log level per component of the agent (`provider`, `gateway-api`, `xds`, `xds-server`, `xds-translator`,
     /// `infrastructure`), with `default` for the rest: `trace`, `debug`, `info`, `warn`, `error` or `off`. `info` when
@@ -78,8 +74,7 @@ pub struct EnvoyGatewayLogging {
 }
 
 /// The agent's admin interface.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct EnvoyGatewayAdmin {
     /// Listen address. Anyone who can reach it can change the log level.
     pub address: Option<EnvoyGatewayAdminAddress>,
@@ -92,8 +87,7 @@ pub struct EnvoyGatewayAdmin {
 }
 
 /// Metrics and traces of the agent itself.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct EnvoyGatewayTelemetry {
     /// Metrics of the agent.
     pub metrics: Option<EnvoyGatewayMetrics>,
@@ -102,8 +96,7 @@ pub struct EnvoyGatewayTelemetry {
 }
 
 /// Limits of the xDS server, which serves configuration to proxies.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct XdsServer {
     /// How long a proxy stays connected before it must reconnect, which spreads proxies across all replicas. About 11
     /// hours when absent, with up to 10% jitter either way per connection.
@@ -116,8 +109,7 @@ pub struct XdsServer {
 }
 
 /// Features beyond the Gateway API that must be enabled explicitly.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ExtensionApiSettings {
     /// Enables EnvoyPatchPolicies. Anyone who can write one has full control over the proxies, including other users'
     /// routes. `false` when absent.
@@ -139,16 +131,14 @@ pub struct ExtensionApiSettings {
 }
 
 /// Which experimental kinds of the Gateway API are served.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct GatewayApiSettings {
     /// Names of the kinds, such as `XBackendTrafficPolicy`. None when absent.
     pub enabled: Vec<String>,
 }
 
 /// Feature flags for changes that could disrupt running proxies. Later versions may remove them.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct RuntimeFlags {
     /// Flags to turn on: `XDSNameSchemeV2` names listeners by protocol and port; `PerResourceSystemCASecret` generates
     /// a separate secret for each object that trusts the system CAs, as older versions did. Both are off when absent.
@@ -175,8 +165,7 @@ string_enum! {
 }
 
 /// Where the admin interface listens.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct EnvoyGatewayAdminAddress {
     /// Port it listens on. 19000 when absent.
     pub port: Option<i64>,

@@ -2,9 +2,9 @@
 
 use crate::api::duration::Duration;
 use crate::api::envoy_gateway::extension::ExtensionService;
-use crate::api::envoy_proxy::kubernetes_infra::KubernetesDeploymentSpec;
-use crate::api::envoy_proxy::kubernetes_infra::KubernetesHorizontalPodAutoscalerSpec;
-use crate::api::envoy_proxy::kubernetes_infra::KubernetesPodDisruptionBudgetSpec;
+use crate::api::envoy_proxy::kubernetes_infra::{
+    KubernetesDeploymentSpec, KubernetesHorizontalPodAutoscalerSpec, KubernetesPodDisruptionBudgetSpec,
+};
 use crate::api::kubernetes::label_selector::LabelSelector;
 use crate::api::schema::string_enum::string_enum;
 
@@ -30,8 +30,7 @@ string_enum! {
 }
 
 /// Settings for an agent that runs in a cluster.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct EnvoyGatewayKubernetesProvider {
     /// The Deployment of the global rate limit service.
     pub rate_limit_deployment: Option<KubernetesDeploymentSpec>,
@@ -90,8 +89,7 @@ string_enum! {
 }
 
 /// Which namespace proxies run in.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct KubernetesDeployMode {
     /// `ControllerNamespace` runs all proxies in the agent's namespace; `GatewayNamespace` runs each Gateway's proxies
     /// in that Gateway's namespace. `ControllerNamespace` when absent. Changing it creates new proxies with new
@@ -100,24 +98,21 @@ pub struct KubernetesDeployMode {
 }
 
 /// The sidecar that drains each proxy's connections before it exits.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ShutdownManager {
     /// Image of the container. The agent's own image when absent.
     pub image: Option<String>,
 }
 
 /// The webhook that provides proxies with their zone.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct EnvoyGatewayTopologyInjector {
     /// `true` disables the webhook, so proxies have no zone and can't prefer nearby endpoints. `false` when absent.
     pub disabled: Option<bool>,
 }
 
 /// Which namespaces the agent serves.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct KubernetesWatchMode {
     /// `Namespaces` serves the namespaces listed in `namespaces`; `NamespaceSelector` serves those matching
     /// `namespaceSelector`. When absent, all namespaces are served and the other fields are ignored.
@@ -129,8 +124,7 @@ pub struct KubernetesWatchMode {
 }
 
 /// Leader election, which picks the one replica that writes.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct LeaderElection {
     /// How long other replicas wait before taking over from a leader that has stopped renewing its lease. `15s` when
     /// absent. Must be longer than `renewDeadline`.
@@ -146,8 +140,7 @@ pub struct LeaderElection {
 }
 
 /// The connection to the API server.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct KubernetesClient {
     /// Has no effect: the agent doesn't rate limit its requests to the API server.
     pub rate_limit: Option<KubernetesClientRateLimit>,
@@ -175,8 +168,7 @@ string_enum! {
 }
 
 /// The files that objects are read from.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct EnvoyGatewayFileResourceProvider {
     /// Files and directories; at least one is required. In a directory, all `.yaml`, `.yml` and `.json` files are read,
     /// but subdirectories are not. Relative paths are resolved against the agent's working directory.
@@ -184,8 +176,7 @@ pub struct EnvoyGatewayFileResourceProvider {
 }
 
 /// A cluster that objects come from while proxies run elsewhere.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct EnvoyGatewayKubernetesCustomProvider {
     /// Which namespaces are served. All when absent.
     pub watch: Option<KubernetesWatchMode>,
@@ -206,8 +197,7 @@ string_enum! {
 }
 
 /// Rate limit for requests to the API server.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct KubernetesClientRateLimit {
     /// Requests per second.
     pub qps: Option<i32>,
@@ -216,8 +206,7 @@ pub struct KubernetesClientRateLimit {
 }
 
 /// Directories for proxies that run on the agent's host.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct EnvoyGatewayHostInfrastructureProvider {
     /// Has no effect: this agent needs no configuration directory.
     pub config_home: Option<String>,
@@ -231,8 +220,7 @@ pub struct EnvoyGatewayHostInfrastructureProvider {
 }
 
 /// A remote provider that runs the proxies.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct EnvoyGatewayRemoteInfrastructureProvider {
     /// The service that is called to run the proxies.
     pub service: Option<ExtensionService>,

@@ -4,8 +4,6 @@ use crate::api::duration::Duration;
 use crate::api::gateway_api::references::SecretObjectReference;
 use crate::api::schema::string_enum::string_enum;
 use k8s_openapi::api::core::v1::SecretKeySelector;
-use serde::Deserialize;
-use serde::Serialize;
 
 /// The service that counts requests for global rate limits.
 #[apply(serde_object!)]
@@ -41,8 +39,7 @@ string_enum! {
 }
 
 /// Metrics and traces of the rate limit service.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct RateLimitTelemetry {
     /// Metrics of the service.
     pub metrics: Option<RateLimitMetrics>,
@@ -51,8 +48,7 @@ pub struct RateLimitTelemetry {
 }
 
 /// The Redis server. One of `url` and `urlRef` is needed.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct RateLimitRedisSettings {
     /// Address of the server, such as `redis.example:6379` or `redis://:PASSWORD@redis.example:6379`. For a Redis
     /// cluster, separate the addresses with commas; for Sentinel, put the master's name first. Can't be combined with
@@ -65,16 +61,14 @@ pub struct RateLimitRedisSettings {
 }
 
 /// Metrics of the rate limit service.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct RateLimitMetrics {
     /// The Prometheus metrics endpoint.
     pub prometheus: Option<RateLimitMetricsPrometheusProvider>,
 }
 
 /// Traces of the rate limit service.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct RateLimitTracing {
     /// Percentage of requests to trace, among those without an earlier sampling decision. 100 when absent.
     pub sampling_rate: Option<u32>,
@@ -83,16 +77,14 @@ pub struct RateLimitTracing {
 }
 
 /// Where the address of the Redis server is read from.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct RedisUrlSource {
     /// A Secret in the namespace of the rate limit service, and its key. It has to exist: `optional` can't be `true`.
     pub secret_key_ref: Option<SecretKeySelector>,
 }
 
 /// TLS settings for the connection to Redis.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct RedisTlsSettings {
     /// Secret of type `kubernetes.io/tls` with the client certificate that the service presents to Redis. No client
     /// certificate when absent.
@@ -100,8 +92,7 @@ pub struct RedisTlsSettings {
 }
 
 /// The rate limit service's Prometheus metrics endpoint.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(api_struct!)]
 pub struct RateLimitMetricsPrometheusProvider {
     /// `true` disables the endpoint.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -109,8 +100,7 @@ pub struct RateLimitMetricsPrometheusProvider {
 }
 
 /// The collector of the rate limit service's traces.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct RateLimitTracingProvider {
     /// The collector's protocol: `OpenTelemetry`.
     pub r#type: Option<String>,

@@ -4,12 +4,9 @@ use crate::api::duration::Duration;
 use crate::api::envoy_proxy::metrics::MetricSinkType;
 use crate::api::gateway_api::fraction::Fraction;
 use crate::api::schema::string_enum::string_enum;
-use serde::Deserialize;
-use serde::Serialize;
 
 /// Metrics of the agent.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct EnvoyGatewayMetrics {
     /// Has no effect yet. Collectors that metrics are sent to.
     pub sinks: Vec<EnvoyGatewayMetricSink>,
@@ -28,8 +25,7 @@ pub struct EnvoyGatewayMetricSink {
 }
 
 /// Traces of the agent's own work.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct EnvoyGatewayTraces {
     /// The collector that gets the traces.
     pub sink: Option<EnvoyGatewayTraceSink>,
@@ -38,8 +34,7 @@ pub struct EnvoyGatewayTraces {
 }
 
 /// The agent's Prometheus metrics endpoint.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(api_struct!)]
 pub struct EnvoyGatewayPrometheusProvider {
     /// `true` disables the endpoint. The admin interface still serves `/metrics`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -47,8 +42,7 @@ pub struct EnvoyGatewayPrometheusProvider {
 }
 
 /// An OpenTelemetry collector.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct EnvoyGatewayOpenTelemetrySink {
     /// Name or address of the collector.
     pub host: String,

@@ -1,11 +1,9 @@
 //! One JSON patch operation.
 
-use schemars::JsonSchema;
 use serde_json::Value;
 
 /// One JSON Patch operation (RFC 6902), extended with JSONPath.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct JsonPatchOperation {
     /// The operation: `add` inserts `value`, `replace` overwrites the target with it, `remove` deletes the target, and
     /// `move` and `copy` take the value at `from`. `test` changes nothing, and reports an error if the target differs

@@ -2,15 +2,13 @@
 
 pub mod json_patch;
 
-use crate::api::kubernetes::metadata::ObjectMeta;
-use crate::api::kubernetes::metadata::object;
+use crate::api::kubernetes::metadata::{ObjectMeta, object};
 use crate::api::policy::status::PolicyStatus;
 use crate::api::policy::target::LocalPolicyTargetReference;
 use crate::api::schema::string_enum::string_enum;
 use json_patch::JsonPatchOperation;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// Patches the generated Envoy configuration, for settings that no other field covers. Disabled unless
 /// `extensionApis.enableEnvoyPatchPolicy` is set in the EnvoyGateway configuration.

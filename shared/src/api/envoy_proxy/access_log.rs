@@ -1,22 +1,17 @@
 //! Access log settings of EnvoyProxy: which sinks get which lines.
 
-use crate::api::backend::cluster_settings::ClusterSettings;
-use crate::api::backend::cluster_settings::EnvoyBackendRef;
+use crate::api::backend::cluster_settings::{ClusterSettings, EnvoyBackendRef};
 use crate::api::gateway_api::http_route_rule_filter::HttpHeader;
 use crate::api::gateway_api::references::BackendObjectReference;
-use crate::api::schema::rules::ONLY_BACKEND_REFS;
-use crate::api::schema::rules::SOME_BACKEND_OR_HOST;
-use crate::api::schema::rules::TELEMETRY_GROUPS;
-use crate::api::schema::rules::TELEMETRY_KINDS;
-use crate::api::schema::rules::exactly_for;
-use crate::api::schema::rules::rule;
+use crate::api::schema::rules::{
+    ONLY_BACKEND_REFS, SOME_BACKEND_OR_HOST, TELEMETRY_GROUPS, TELEMETRY_KINDS, exactly_for, rule,
+};
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
 use std::collections::BTreeMap;
 
 /// Access logging of requests and connections.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ProxyAccessLog {
     /// `true` disables access logs, and `settings` is ignored.
     pub disable: Option<bool>,
@@ -27,8 +22,7 @@ pub struct ProxyAccessLog {
 }
 
 /// A log format and the sinks that use it.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ProxyAccessLogSetting {
     /// Format of each line. JSON with the default fields when absent; an `ALS` sink has its own format.
     pub format: Option<ProxyAccessLogFormat>,
@@ -45,8 +39,7 @@ pub struct ProxyAccessLogSetting {
 }
 
 /// A destination for access logs.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     exactly_for("ALS", "als"),
     exactly_for("File", "file"),
@@ -64,8 +57,7 @@ pub struct ProxyAccessLogSink {
 }
 
 /// Format of a log line: text or JSON fields.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("has(self.type) && self.type == 'Text' ? has(self.text) : true", "type Text needs text"),
     rule("has(self.type) && self.type == 'Text' ? !has(self.json) : true", "type Text takes no json"),
@@ -140,8 +132,7 @@ string_enum! {
 }
 
 /// A file that access logs are written to.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct FileEnvoyProxyAccessLog {
     /// Path of the file in the proxy's container, such as `/dev/stdout`. Required. Regular files are not rotated and
     /// grow until the disk is full.
@@ -150,8 +141,7 @@ pub struct FileEnvoyProxyAccessLog {
 }
 
 /// An OpenTelemetry collector that receives access logs over gRPC.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     SOME_BACKEND_OR_HOST,
     ONLY_BACKEND_REFS,
@@ -195,8 +185,7 @@ string_enum! {
 }
 
 /// Headers included in each entry sent to an access log service.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct AlsEnvoyProxyHttpAccessLogConfig {
     /// Names of request headers to send.
     pub request_headers: Vec<String>,

@@ -3,11 +3,9 @@
 use crate::api::envoy_patch_policy::json_patch::JsonPatchOperation;
 use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
-use schemars::JsonSchema;
 
 /// A change to Envoy's bootstrap configuration.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "self.type == 'JSONPatch' ? self.jsonPatches.size() > 0 : has(self.value)",

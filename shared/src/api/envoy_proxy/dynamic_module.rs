@@ -1,17 +1,12 @@
 //! Dynamic modules an EnvoyProxy may load.
 
 use crate::api::schema::constraints::ModuleName;
-use crate::api::schema::rules::exactly_for;
-use crate::api::schema::rules::rule;
+use crate::api::schema::rules::{exactly_for, rule};
 use crate::api::schema::string_enum::string_enum;
-use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
 use serde_json::Value;
 
 /// A shared library that Envoy may load, and the name that policies refer to it by.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct DynamicModuleEntry {
     /// Name by which policies refer to the module.
     #[schemars(with = "ModuleName")]
@@ -27,8 +22,7 @@ pub struct DynamicModuleEntry {
 }
 
 /// Source of a module's library.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     exactly_for("Remote", "remote"),
     rule("self.type != 'Local' || has(self.local)", "type Local needs local"),
@@ -53,8 +47,7 @@ string_enum! {
 }
 
 /// A library in the proxy's container.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct LocalDynamicModuleSource {
     /// Absolute path of the library (`.so`). It has to be in the image or in a volume.
     #[schemars(length(min = 1, max = 4096))]
@@ -62,8 +55,7 @@ pub struct LocalDynamicModuleSource {
 }
 
 /// A library that Envoy downloads.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct RemoteDynamicModuleSource {
     /// HTTP or HTTPS address of the library (`.so`).
     #[schemars(length(min = 1, max = 4096), regex(pattern = "^https?://[^/?#]+(?:[/?#].*)?$"))]
@@ -74,8 +66,7 @@ pub struct RemoteDynamicModuleSource {
 }
 
 /// An HTTP filter from a module that the EnvoyProxy allows.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct DynamicModule {
     /// Name of the module in `dynamicModules` of the EnvoyProxy.
     #[schemars(with = "ModuleName")]

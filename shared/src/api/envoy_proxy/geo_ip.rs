@@ -3,8 +3,7 @@
 use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// How proxies look up the location of a client's IP address.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -35,8 +34,7 @@ string_enum! {
 }
 
 /// Databases in MaxMind's format. Each provides different fields; at least one is required.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "has(self.cityDbSource) || has(self.countryDbSource) || has(self.asnDbSource) || has(self.ispDbSource) || \
@@ -58,16 +56,14 @@ pub struct GeoIpMaxMind {
 }
 
 /// Source of a database.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct GeoIpdbSource {
     /// A file in the proxy's container.
     pub local: LocalGeoIpdbSource,
 }
 
 /// A database file in the proxy's container.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct LocalGeoIpdbSource {
     /// Path of the file, which ends in `.mmdb`. It has to be in the image or in a volume.
     #[schemars(regex(pattern = r"^.*\.mmdb$"))]

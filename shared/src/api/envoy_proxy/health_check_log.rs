@@ -1,15 +1,11 @@
 //! Logs of health check events.
 
-use crate::api::schema::rules::exactly_for;
-use crate::api::schema::rules::rule;
+use crate::api::schema::rules::{exactly_for, rule};
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
 
 /// Event logging for the proxies' active health checks.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ProxyHealthCheckLog {
     /// File that events are written to. The proxy's standard output when absent.
     #[schemars(length(max = 1))]
@@ -56,8 +52,7 @@ string_enum! {
 }
 
 /// A file that events of health checks are written to.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct FileEnvoyProxyHealthCheckLog {
     /// Path of the file in the proxy's container, such as `/dev/stdout`.
     #[schemars(length(min = 1))]

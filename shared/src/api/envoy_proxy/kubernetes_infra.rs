@@ -2,23 +2,13 @@
 
 use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
-use k8s_openapi::api::apps::v1::DaemonSetUpdateStrategy;
-use k8s_openapi::api::apps::v1::DeploymentStrategy;
-use k8s_openapi::api::autoscaling::v2::HorizontalPodAutoscalerBehavior;
-use k8s_openapi::api::autoscaling::v2::MetricSpec;
-use k8s_openapi::api::core::v1::Affinity;
-use k8s_openapi::api::core::v1::Container;
-use k8s_openapi::api::core::v1::EnvVar;
-use k8s_openapi::api::core::v1::LocalObjectReference;
-use k8s_openapi::api::core::v1::PodSecurityContext;
-use k8s_openapi::api::core::v1::ResourceRequirements;
-use k8s_openapi::api::core::v1::SecurityContext;
-use k8s_openapi::api::core::v1::Toleration;
-use k8s_openapi::api::core::v1::TopologySpreadConstraint;
-use k8s_openapi::api::core::v1::Volume;
-use k8s_openapi::api::core::v1::VolumeMount;
+use k8s_openapi::api::apps::v1::{DaemonSetUpdateStrategy, DeploymentStrategy};
+use k8s_openapi::api::autoscaling::v2::{HorizontalPodAutoscalerBehavior, MetricSpec};
+use k8s_openapi::api::core::v1::{
+    Affinity, Container, EnvVar, LocalObjectReference, PodSecurityContext, ResourceRequirements, SecurityContext,
+    Toleration, TopologySpreadConstraint, Volume, VolumeMount,
+};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
-use schemars::JsonSchema;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -32,8 +22,7 @@ string_enum! {
 }
 
 /// Settings of a Deployment that the agent creates.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct KubernetesDeploymentSpec {
     /// Patch applied to the generated Deployment, for settings that have no field here.
     pub patch: Option<KubernetesPatchSpec>,
@@ -54,8 +43,7 @@ pub struct KubernetesDeploymentSpec {
 }
 
 /// A HorizontalPodAutoscaler, which scales the pods with load.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "!has(self.minReplicas) || self.maxReplicas >= self.minReplicas",
@@ -83,8 +71,7 @@ pub struct KubernetesHorizontalPodAutoscalerSpec {
 }
 
 /// A PodDisruptionBudget: how many pods may be unavailable at once during node drains.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "(has(self.minAvailable) && !has(self.maxUnavailable)) || (!has(self.minAvailable) && \
@@ -105,8 +92,7 @@ pub struct KubernetesPodDisruptionBudgetSpec {
 }
 
 /// Settings of a DaemonSet that the agent creates.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct KubernetesDaemonSetSpec {
     /// Patch applied to the generated DaemonSet, for settings that have no field here.
     pub patch: Option<KubernetesPatchSpec>,
@@ -121,8 +107,7 @@ pub struct KubernetesDaemonSetSpec {
 }
 
 /// Settings of the Service that exposes the proxies to clients.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "!has(self.allocateLoadBalancerNodePorts) || self.type == 'LoadBalancer'",
@@ -175,8 +160,7 @@ pub struct KubernetesServiceSpec {
 }
 
 /// A patch to a generated object.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct KubernetesPatchSpec {
     /// How `value` is merged into the object: `StrategicMerge` merges lists such as containers by name; `JSONMerge`
     /// replaces whole lists. `StrategicMerge` when absent; `Replace` is not supported.
@@ -188,8 +172,7 @@ pub struct KubernetesPatchSpec {
 }
 
 /// Settings of pods.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct KubernetesPodSpec {
     /// Additional annotations for the pods.
     pub annotations: BTreeMap<String, String>,
@@ -216,8 +199,7 @@ pub struct KubernetesPodSpec {
 }
 
 /// Settings of the main container.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("!has(self.image) || !has(self.imageRepository)", "set image or imageRepository, not both"),
 ]))]

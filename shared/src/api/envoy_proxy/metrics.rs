@@ -1,15 +1,12 @@
 //! Metrics of the proxies and where they go.
 
-use crate::api::backend::cluster_settings::ClusterSettings;
-use crate::api::backend::cluster_settings::EnvoyBackendRef;
+use crate::api::backend::cluster_settings::{ClusterSettings, EnvoyBackendRef};
 use crate::api::backend_traffic_policy::compression::Compression;
 use crate::api::gateway_api::http_route_rule_filter::HttpHeader;
 use crate::api::gateway_api::references::BackendObjectReference;
-use crate::api::schema::rules::ONLY_BACKEND_REFS;
-use crate::api::schema::rules::SOME_BACKEND_OR_HOST;
-use crate::api::schema::rules::TELEMETRY_GROUPS;
-use crate::api::schema::rules::TELEMETRY_KINDS;
-use crate::api::schema::rules::exactly_for;
+use crate::api::schema::rules::{
+    ONLY_BACKEND_REFS, SOME_BACKEND_OR_HOST, TELEMETRY_GROUPS, TELEMETRY_KINDS, exactly_for,
+};
 use crate::api::schema::string_enum::string_enum;
 use crate::api::string_match::StringMatch;
 use schemars::JsonSchema;
@@ -23,8 +20,7 @@ string_enum! {
 }
 
 /// Which metrics the proxies collect, and how they are exported.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ProxyMetrics {
     /// The Prometheus endpoint of each proxy in a cluster: port 19001, path `/stats/prometheus`.
     pub prometheus: Option<ProxyPrometheusProvider>,
@@ -62,8 +58,7 @@ pub struct ProxyMetricSink {
 }
 
 /// The proxies' Prometheus metrics endpoint.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ProxyPrometheusProvider {
     /// `true` disables the endpoint.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -74,8 +69,7 @@ pub struct ProxyPrometheusProvider {
 }
 
 /// An OpenTelemetry collector that receives the proxies' metrics over gRPC.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     SOME_BACKEND_OR_HOST,
     ONLY_BACKEND_REFS,

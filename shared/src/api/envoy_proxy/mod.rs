@@ -29,13 +29,11 @@ use health_check_log::ProxyHealthCheckLog;
 use kubernetes_infra::MergeType;
 use metrics::ProxyMetrics;
 use provider::EnvoyProxyProvider;
-use schemars::JsonSchema;
 use std::collections::BTreeMap;
 use tracing::ProxyTracing;
 
 /// Settings for the proxies of a GatewayClass or of one Gateway. It takes effect when a `parametersRef` refers to it.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct EnvoyProxy {
     /// Name, namespace, labels and annotations.
     #[serde(default)]
@@ -50,8 +48,7 @@ pub struct EnvoyProxy {
 }
 
 /// How proxies are deployed and configured.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "!(has(self.mergeGateways) && self.mergeGateways && has(self.mergeBackends))",
@@ -123,16 +120,14 @@ pub struct EnvoyProxySpec {
 }
 
 /// Status of an EnvoyProxy.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct EnvoyProxyStatus {
     /// One entry for each GatewayClass or Gateway that uses it.
     pub ancestors: Vec<EnvoyProxyAncestorStatus>,
 }
 
 /// Status of an EnvoyProxy for one GatewayClass or Gateway.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct EnvoyProxyAncestorStatus {
     /// Whether the settings are accepted, and if not, why.
     #[schemars(extend("x-kubernetes-list-map-keys" = ["type"], "x-kubernetes-list-type" = "map"))]
@@ -142,8 +137,7 @@ pub struct EnvoyProxyAncestorStatus {
 }
 
 /// Log levels of Envoy's own log.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ProxyLogging {
     /// Log level per Envoy component, such as `http` or `upstream`, with `default` for the rest: `trace`, `debug`,
     /// `info`, `warn`, `error`, `critical` or `off`. `warn` when absent.
@@ -152,8 +146,7 @@ pub struct ProxyLogging {
 }
 
 /// Logs, traces and metrics of the proxies.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ProxyTelemetry {
     /// Logs of requests and connections. JSON on the proxy's standard output when absent.
     pub access_log: Option<ProxyAccessLog>,
@@ -178,16 +171,14 @@ string_enum! {
 }
 
 /// Which backends use a single Envoy cluster for all routes.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct MergeBackendsConfig {
     /// Label selector for the Services, ServiceImports and Backends to merge. All when absent.
     pub selector: Option<LabelSelector>,
 }
 
 /// How a proxy drains its connections before it exits.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ShutdownConfig {
     /// How long a proxy still passes health checks after it has begun to drain. `0s` when absent.
     pub health_check_failure_delay: Option<Duration>,
@@ -218,8 +209,7 @@ string_enum! {
 }
 
 /// What `X-Request-ID` is used for.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct RequestIdSettings {
     /// `Sample` bases the sampling decision on `X-Request-ID`, so that all proxies agree. `Pack` records in the ID that
     /// the request is traced. `PackAndSample` does both; `Disable` does neither and leaves the ID unchanged.

@@ -1,10 +1,9 @@
 //! Which infrastructure an EnvoyProxy fleet runs on.
 
-use crate::api::envoy_proxy::kubernetes_infra::KubernetesDaemonSetSpec;
-use crate::api::envoy_proxy::kubernetes_infra::KubernetesDeploymentSpec;
-use crate::api::envoy_proxy::kubernetes_infra::KubernetesHorizontalPodAutoscalerSpec;
-use crate::api::envoy_proxy::kubernetes_infra::KubernetesPodDisruptionBudgetSpec;
-use crate::api::envoy_proxy::kubernetes_infra::KubernetesServiceSpec;
+use crate::api::envoy_proxy::kubernetes_infra::{
+    KubernetesDaemonSetSpec, KubernetesDeploymentSpec, KubernetesHorizontalPodAutoscalerSpec,
+    KubernetesPodDisruptionBudgetSpec, KubernetesServiceSpec,
+};
 use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
@@ -31,8 +30,7 @@ string_enum! {
 }
 
 /// The Kubernetes objects that run and expose the proxies.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "((has(self.envoyDeployment) && !has(self.envoyDaemonSet)) || (!has(self.envoyDeployment) && \
@@ -67,16 +65,14 @@ pub struct EnvoyProxyKubernetesProvider {
 }
 
 /// Settings of proxies that run as processes on the agent's host.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct EnvoyProxyHostProvider {
     /// Has no effect: the agent runs the Envoy it was started with (`--envoy-binary`).
     pub envoy_version: Option<String>,
 }
 
 /// The ServiceAccount that the proxies run as.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct KubernetesServiceAccountSpec {
     /// Name of the ServiceAccount. Derived from the Gateway or GatewayClass name when absent. When proxies run in their
     /// Gateway's namespace, Gateways that share a ServiceAccount can obtain each other's private keys.

@@ -1,19 +1,12 @@
 //! Tracing of requests: providers, tags, sampling.
 
-use crate::api::backend::cluster_settings::ClusterSettings;
-use crate::api::backend::cluster_settings::EnvoyBackendRef;
+use crate::api::backend::cluster_settings::{ClusterSettings, EnvoyBackendRef};
 use crate::api::gateway_api::fraction::Fraction;
 use crate::api::gateway_api::http_route_rule_filter::HttpHeader;
 use crate::api::gateway_api::references::BackendObjectReference;
-use crate::api::schema::rules::ONLY_BACKEND_REFS;
-use crate::api::schema::rules::SOME_BACKEND_OR_HOST;
-use crate::api::schema::rules::TELEMETRY_GROUPS;
-use crate::api::schema::rules::TELEMETRY_KINDS;
-use crate::api::schema::rules::rule;
+use crate::api::schema::rules::{ONLY_BACKEND_REFS, SOME_BACKEND_OR_HOST, TELEMETRY_GROUPS, TELEMETRY_KINDS, rule};
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
 use std::collections::BTreeMap;
 
 /// Which requests are traced, and where their spans go.
@@ -121,8 +114,7 @@ string_enum! {
 }
 
 /// Span names. Envoy expands command operators such as `%REQ(:METHOD)%`; write `%%` for a percent sign.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct TracingSpanName {
     /// Name of the span that begins when a request comes in.
     pub client: String,
@@ -131,8 +123,7 @@ pub struct TracingSpanName {
 }
 
 /// Settings for Zipkin.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ZipkinTracingProvider {
     /// Uses 128-bit instead of 64-bit IDs for new traces. `false` when absent.
     pub enable128_bit_trace_id: Option<bool>,
@@ -141,8 +132,7 @@ pub struct ZipkinTracingProvider {
 }
 
 /// Settings for OpenTelemetry.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct OpenTelemetryTracingProvider {
     /// Headers added to each request to the collector, such as a token. Write `%%` for a percent sign.
     #[schemars(length(min = 1, max = 32))]
@@ -154,16 +144,14 @@ pub struct OpenTelemetryTracingProvider {
 }
 
 /// A constant value.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct LiteralCustomTag {
     /// The value.
     pub value: String,
 }
 
 /// A value from the proxy's environment.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct EnvironmentCustomTag {
     /// Name of the variable.
     pub name: String,
@@ -172,8 +160,7 @@ pub struct EnvironmentCustomTag {
 }
 
 /// A value from a header of the request.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct RequestHeaderCustomTag {
     /// Name of the header.
     pub name: String,
@@ -213,8 +200,7 @@ string_enum! {
 }
 
 /// Which requests of a route are traced. Applies only if the EnvoyProxy sets `telemetry.tracing`.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct Tracing {
     /// Fraction of requests to trace, among those without an earlier sampling decision. All when absent, regardless of
     /// the EnvoyProxy's setting.

@@ -1,11 +1,9 @@
 //! A fraction of requests.
 
 use crate::api::schema::rules::PROPER_FRACTION;
-use schemars::JsonSchema;
 
 /// A fraction of requests: `numerator` out of `denominator`.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [PROPER_FRACTION]))]
 pub struct Fraction {
     /// The count out of `denominator`.

@@ -2,12 +2,9 @@
 
 use crate::api::kubernetes::condition::Condition;
 use crate::api::kubernetes::metadata::{ObjectMeta, object};
-use serde::Deserialize;
-use serde::Serialize;
 
 /// A class of Gateways, owned by the controller it names.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct GatewayClass {
     /// Name, labels and annotations.
     #[serde(default)]
@@ -19,8 +16,7 @@ pub struct GatewayClass {
 }
 
 /// The controller and parameters for Gateways of a class.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct GatewayClassSpec {
     /// Name of the controller that runs Gateways of this class. It can't be changed later.
     pub controller_name: String,
@@ -31,8 +27,7 @@ pub struct GatewayClassSpec {
 }
 
 /// Status of a GatewayClass.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct GatewayClassStatus {
     /// Whether the controller accepts the class (`Accepted`).
     pub conditions: Vec<Condition>,
@@ -41,16 +36,14 @@ pub struct GatewayClassStatus {
 }
 
 /// A Gateway API feature the controller supports.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(api_struct!)]
 pub struct SupportedFeature {
     /// The feature's name in the Gateway API.
     pub name: String,
 }
 
 /// The object with the parameters of a class.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ParametersReference {
     /// Group of the object: `gateway.envoyproxy.io`.
     pub group: String,

@@ -8,8 +8,7 @@ use crate::api::schema::string_enum::string_enum;
 pub type GrpcRoute = RequestRoute<GrpcRouteMatch>;
 
 /// Conditions on a call that must all hold.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct GrpcRouteMatch {
     /// Condition on the service and method. When absent, any.
     pub method: Option<GrpcMethodMatch>,
@@ -18,8 +17,7 @@ pub struct GrpcRouteMatch {
 }
 
 /// A condition on the gRPC service and method.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct GrpcMethodMatch {
     /// `Exact` (the default) compares names literally; `RegularExpression` treats them as RE2 patterns.
     pub r#type: Option<GrpcMethodMatchType>,

@@ -8,8 +8,7 @@ use crate::api::gateway_api::route_status::RouteStatus;
 use crate::api::gateway_api::session_persistence::SessionPersistence;
 use crate::api::kubernetes::metadata::{ObjectMeta, object};
 use crate::api::schema::string_enum::string_enum;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// Routing rules for HTTP requests, with the hostnames and parents they apply to.
 pub type HttpRoute = RequestRoute<HttpRouteMatch>;
@@ -32,8 +31,7 @@ pub struct RequestRoute<M> {
 }
 
 /// The `spec` of an HTTPRoute or GRPCRoute.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct RequestRouteSpec<M> {
     /// Gateways or listeners that the route attaches to.
     pub parent_refs: Vec<ParentReference>,
@@ -47,8 +45,7 @@ pub struct RequestRouteSpec<M> {
 }
 
 /// Matches, and how matching requests are handled. Only an HTTPRoute may have timeouts and retries.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct RequestRouteRule<M> {
     /// Name of the rule, which policies can use to target it.
     pub name: Option<String>,
@@ -67,8 +64,7 @@ pub struct RequestRouteRule<M> {
 }
 
 /// Conditions on a request that must all hold.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct HttpRouteMatch {
     /// Condition on the path. When absent, any.
     pub path: Option<HttpPathMatch>,
@@ -81,8 +77,7 @@ pub struct HttpRouteMatch {
 }
 
 /// A condition on a header.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct HttpHeaderMatch {
     /// `Exact` (the default) compares the value literally; `RegularExpression` treats it as an RE2 pattern.
     pub r#type: Option<HeaderMatchType>,
@@ -93,8 +88,7 @@ pub struct HttpHeaderMatch {
 }
 
 /// A condition on a query parameter.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct HttpQueryParamMatch {
     /// `Exact` (the default) compares the value literally; `RegularExpression` treats it as an RE2 pattern.
     pub r#type: Option<QueryParamMatchType>,
@@ -105,8 +99,7 @@ pub struct HttpQueryParamMatch {
 }
 
 /// A backend of a rule, with weight and filters of its own.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct HttpBackendRef {
     /// Group of the backend. The core group when absent.
     pub group: Option<String>,
@@ -126,8 +119,7 @@ pub struct HttpBackendRef {
 }
 
 /// Timeouts of a rule.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct HttpRouteTimeouts {
     /// Timeout for the client to receive the whole response. `0s` disables it.
     pub request: Option<Duration>,
@@ -137,8 +129,7 @@ pub struct HttpRouteTimeouts {
 }
 
 /// Retries of a rule.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct HttpRouteRetry {
     /// Backend status codes that trigger a retry. 503 when absent.
     pub codes: Vec<i64>,
@@ -149,8 +140,7 @@ pub struct HttpRouteRetry {
 }
 
 /// A condition on the path.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct HttpPathMatch {
     /// `PathPrefix` (the default) matches the path and everything below it, `Exact` only the path itself, and
     /// `RegularExpression` paths that match an RE2 pattern.

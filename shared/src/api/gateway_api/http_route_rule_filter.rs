@@ -1,14 +1,11 @@
 //! The core filters an HTTPRoute rule or backend reference can carry.
 
 use crate::api::gateway_api::fraction::Fraction;
-use crate::api::gateway_api::references::BackendObjectReference;
-use crate::api::gateway_api::references::LocalObjectReference;
+use crate::api::gateway_api::references::{BackendObjectReference, LocalObjectReference};
 use crate::api::schema::constraints::HeaderName;
 use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
 
 /// A filter applied to requests or responses. Each filter sets only one of many fields, so they are boxed.
 #[apply(serde_object!)]
@@ -50,8 +47,7 @@ string_enum! {
 }
 
 /// Changes to headers, at most one per header.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("!has(self.remove) || size(self.remove) == 0", "headers can't be removed here: use set or add"),
 ]))]
@@ -68,8 +64,7 @@ pub struct HttpHeaderFilter {
 }
 
 /// A header and its value.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct HttpHeader {
     /// Name of the header.
     #[schemars(with = "HeaderName")]
@@ -80,8 +75,7 @@ pub struct HttpHeader {
 }
 
 /// Sends a copy of some requests to another backend and ignores its responses.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct HttpRequestMirrorFilter {
     /// Backend that gets the copies.
     pub backend_ref: BackendObjectReference,
@@ -92,8 +86,7 @@ pub struct HttpRequestMirrorFilter {
 }
 
 /// Responds with a redirect.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct HttpRequestRedirectFilter {
     /// `http` or `https`. The request's scheme when absent.
     pub scheme: Option<String>,
@@ -108,8 +101,7 @@ pub struct HttpRequestRedirectFilter {
 }
 
 /// Rewrites host and path on the way to the backend.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct HttpUrlRewriteFilter {
     /// Host sent to the backend. Unchanged when absent.
     pub hostname: Option<String>,
@@ -118,8 +110,7 @@ pub struct HttpUrlRewriteFilter {
 }
 
 /// Cross-origin resource sharing (CORS) settings.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct HttpCorsFilter {
     /// Origins that may send requests, such as `https://shop.example.com`. `*` is a wildcard.
     pub allow_origins: Vec<String>,
@@ -202,16 +193,14 @@ string_enum! {
 }
 
 /// Settings for a gRPC authorization service.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct GrpcAuthConfig {
     /// Request headers sent to the service. All when absent.
     pub allowed_headers: Vec<String>,
 }
 
 /// Settings for an HTTP authorization service.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct HttpAuthConfig {
     /// Prefix added to the request's path in calls to the service.
     pub path: Option<String>,
@@ -222,8 +211,7 @@ pub struct HttpAuthConfig {
 }
 
 /// How much of the body the authorization service gets.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ForwardBodyConfig {
     /// Maximum number of body bytes to send. 0 sends none.
     pub max_size: Option<u16>,

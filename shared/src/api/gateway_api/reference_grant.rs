@@ -1,12 +1,9 @@
 //! The ReferenceGrant kind: permits references into its namespace.
 
 use crate::api::kubernetes::metadata::{ObjectMeta, object};
-use serde::Deserialize;
-use serde::Serialize;
 
 /// Permission for objects of other namespaces to refer to objects here.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(api_struct!)]
 pub struct ReferenceGrant {
     /// Name, namespace, labels and annotations. The namespace is the one that may be referred to.
     #[serde(default)]
@@ -16,8 +13,7 @@ pub struct ReferenceGrant {
 }
 
 /// The references that a ReferenceGrant permits.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ReferenceGrantSpec {
     /// Permitted sources: objects of any of these kinds and namespaces.
     pub from: Vec<ReferenceGrantFrom>,
@@ -26,8 +22,7 @@ pub struct ReferenceGrantSpec {
 }
 
 /// A permitted source of references.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(api_struct!)]
 pub struct ReferenceGrantFrom {
     /// Group of the referring objects.
     pub group: String,
@@ -38,8 +33,7 @@ pub struct ReferenceGrantFrom {
 }
 
 /// A permitted target of references.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ReferenceGrantTo {
     /// Group of the objects referred to. Empty for the core group.
     pub group: String,

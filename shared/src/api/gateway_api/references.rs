@@ -1,18 +1,10 @@
 //! References from one object to another.
 
-use crate::api::schema::constraints::DnsName;
-use crate::api::schema::constraints::Group;
-use crate::api::schema::constraints::Kind;
-use crate::api::schema::constraints::NamespaceName;
-use crate::api::schema::constraints::ObjectName;
+use crate::api::schema::constraints::{DnsName, Group, Kind, NamespaceName, ObjectName};
 use crate::api::schema::rules::SERVICE_NEEDS_PORT;
-use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
 
 /// The Gateway, ListenerSet or Service something attaches to.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct ParentReference {
     /// Group of the parent. `gateway.networking.k8s.io` when absent.
     #[schemars(with = "Group", extend("default" = "gateway.networking.k8s.io"))]
@@ -35,8 +27,7 @@ pub struct ParentReference {
 }
 
 /// A reference to a Secret, or to another object used in its place.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct SecretObjectReference {
     /// Group of the object. The core group when absent.
     #[schemars(with = "Group", extend("default" = ""))]
@@ -54,8 +45,7 @@ pub struct SecretObjectReference {
 }
 
 /// A reference to a Service, Backend or other object that receives requests.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [SERVICE_NEEDS_PORT]))]
 pub struct BackendObjectReference {
     /// Group of the backend. The core group when absent.
@@ -77,8 +67,7 @@ pub struct BackendObjectReference {
 }
 
 /// A backend with its share of the traffic.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct BackendRef {
     /// Group of the backend. The core group when absent.
     pub group: Option<String>,
@@ -96,8 +85,7 @@ pub struct BackendRef {
 }
 
 /// An object in the same namespace.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct LocalObjectReference {
     /// Group of the object. Empty for the core group.
     // Always set in objects from the API server; files may omit it.
@@ -113,8 +101,7 @@ pub struct LocalObjectReference {
 }
 
 /// An object, maybe in another namespace.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ObjectReference {
     /// Group of the object. Empty for the core group.
     pub group: String,

@@ -4,16 +4,14 @@ use crate::api::gateway_api::references::ParentReference;
 use crate::api::kubernetes::condition::Condition;
 
 /// Status of a Route, as reported by controllers.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct RouteStatus {
     /// One entry for each parent and controller.
     pub parents: Vec<RouteParentStatus>,
 }
 
 /// Status of a Route for one parent, as reported by one controller.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct RouteParentStatus {
     /// The parent, as the route names it.
     pub parent_ref: ParentReference,

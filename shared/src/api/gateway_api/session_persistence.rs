@@ -4,8 +4,7 @@ use crate::api::duration::Duration;
 use crate::api::schema::string_enum::string_enum;
 
 /// Keeps the requests of a session on one endpoint.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct SessionPersistence {
     /// Name of the cookie or header. Derived from the route's name when absent.
     pub session_name: Option<String>,
@@ -26,8 +25,7 @@ string_enum! {
 }
 
 /// The session cookie.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct CookieConfig {
     /// `Session` (the default) for a cookie that expires when the browser closes, `Permanent` for one that lasts for
     /// `absoluteTimeout`.

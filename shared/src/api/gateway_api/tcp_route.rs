@@ -6,8 +6,7 @@ use crate::api::gateway_api::route_status::RouteStatus;
 use crate::api::kubernetes::metadata::{ObjectMeta, object};
 
 /// Where TCP connections go.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct TcpRoute {
     /// Name, namespace, labels and annotations.
     #[serde(default)]
@@ -19,8 +18,7 @@ pub struct TcpRoute {
 }
 
 /// The `spec` of a TCPRoute.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct TcpRouteSpec {
     /// Gateways or listeners that the route attaches to.
     pub parent_refs: Vec<ParentReference>,
@@ -31,8 +29,7 @@ pub struct TcpRouteSpec {
 }
 
 /// Backends that share the traffic.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct TcpRouteRule {
     /// Name of the rule.
     pub name: Option<String>,

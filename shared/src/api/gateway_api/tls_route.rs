@@ -6,8 +6,7 @@ use crate::api::gateway_api::route_status::RouteStatus;
 use crate::api::kubernetes::metadata::{ObjectMeta, object};
 
 /// Routes TLS connections by server name (SNI).
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct TlsRoute {
     /// Name, namespace, labels and annotations.
     #[serde(default)]
@@ -19,8 +18,7 @@ pub struct TlsRoute {
 }
 
 /// The `spec` of a TLSRoute.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct TlsRouteSpec {
     /// Gateways or listeners that the route attaches to.
     pub parent_refs: Vec<ParentReference>,
@@ -33,8 +31,7 @@ pub struct TlsRouteSpec {
 }
 
 /// Backends that share the traffic.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct TlsRouteRule {
     /// Name of the rule.
     pub name: Option<String>,

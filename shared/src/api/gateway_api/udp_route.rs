@@ -6,8 +6,7 @@ use crate::api::gateway_api::route_status::RouteStatus;
 use crate::api::kubernetes::metadata::{ObjectMeta, object};
 
 /// Where UDP datagrams go.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct UdpRoute {
     /// Name, namespace, labels and annotations.
     #[serde(default)]
@@ -19,8 +18,7 @@ pub struct UdpRoute {
 }
 
 /// The `spec` of a UDPRoute.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct UdpRouteSpec {
     /// Gateways or listeners that the route attaches to.
     pub parent_refs: Vec<ParentReference>,
@@ -31,8 +29,7 @@ pub struct UdpRouteSpec {
 }
 
 /// Backends that share the traffic.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct UdpRouteRule {
     /// Name of the rule.
     pub name: Option<String>,

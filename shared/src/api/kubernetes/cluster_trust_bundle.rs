@@ -15,8 +15,7 @@ pub struct ClusterTrustBundle {
 }
 
 /// What a ClusterTrustBundle holds.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ClusterTrustBundleSpec {
     /// Name of the signer that the bundle belongs to.
     pub signer_name: Option<String>,

@@ -7,8 +7,7 @@ use k8s_openapi::ByteString;
 use crate::api::kubernetes::metadata::{ObjectMeta, object};
 
 /// Text and bytes by key.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ConfigMap {
     /// Metadata.
     #[serde(default)]

@@ -42,8 +42,7 @@ pub struct EndpointSlice {
 }
 
 /// One endpoint. There are many, so common but unused fields are stored compactly.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct Endpoint {
     /// Its addresses, all of the slice's type.
     #[serde(default, deserialize_with = "null_is_empty")]

@@ -5,8 +5,7 @@ use k8s_openapi::api::core::v1::{NamespaceSpec, NamespaceStatus};
 use crate::api::kubernetes::metadata::{ObjectMeta, object};
 
 /// A namespace.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct Namespace {
     /// Metadata with the labels.
     #[serde(default)]

@@ -24,8 +24,7 @@ pub struct ServiceImport {
 object!(ServiceImport);
 
 /// Ports and addresses of a multi-cluster Service.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ServiceImportSpec {
     /// Its ports.
     pub ports: Vec<ServiceImportPort>,

@@ -2,11 +2,9 @@
 
 use crate::api::gateway_api::references::ParentReference;
 use crate::api::kubernetes::condition::Condition;
-use schemars::JsonSchema;
 
 /// Status of a policy for each object it affects.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct PolicyStatus {
     /// Status of the policy for each Gateway it affects. Each controller writes its own entries. At most 16 entries.
     #[schemars(length(max = 16), !default, !skip_serializing_if, extend("x-kubernetes-list-type" = "atomic"))]
@@ -14,8 +12,7 @@ pub struct PolicyStatus {
 }
 
 /// Status of a policy for one Gateway.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct PolicyAncestorStatus {
     /// The Gateway or other object, or the section of it, that this entry describes.
     pub ancestor_ref: ParentReference,

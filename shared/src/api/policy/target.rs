@@ -1,21 +1,14 @@
 //! Policy targets, selected by name or by label.
 
-use crate::api::kubernetes::label_selector::LabelSelector;
-use crate::api::kubernetes::label_selector::LabelSelectorRequirement;
-use crate::api::schema::constraints::DnsName;
-use crate::api::schema::constraints::Group;
-use crate::api::schema::constraints::Kind;
-use crate::api::schema::constraints::ObjectName;
+use crate::api::kubernetes::label_selector::{LabelSelector, LabelSelectorRequirement};
+use crate::api::schema::constraints::{DnsName, Group, Kind, ObjectName};
 use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
 use std::collections::BTreeMap;
 
 /// An object in the namespace of the policy.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct LocalPolicyTargetReference {
     /// API group of the object, such as `gateway.networking.k8s.io`.
     #[schemars(with = "Group")]
@@ -29,8 +22,7 @@ pub struct LocalPolicyTargetReference {
 }
 
 /// An object in the namespace of the policy, or a part of it.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct LocalPolicyTargetReferenceWithSectionName {
     /// API group of the object: `gateway.networking.k8s.io`.
     #[schemars(with = "Group")]
@@ -48,8 +40,7 @@ pub struct LocalPolicyTargetReferenceWithSectionName {
 }
 
 /// Selects objects of a kind by their labels.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "has(self.group) ? self.group == 'gateway.networking.k8s.io' : true",

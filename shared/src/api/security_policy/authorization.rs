@@ -1,14 +1,11 @@
 //! Authorization rules: the SecurityPolicy types that the IR reuses.
 
-use crate::api::gateway_api::http_route::HttpMethod;
-use crate::api::gateway_api::http_route::PathMatchType;
-use crate::api::schema::constraints::Cidr;
-use crate::api::schema::constraints::ObjectName;
+use crate::api::gateway_api::http_route::{HttpMethod, PathMatchType};
+use crate::api::schema::constraints::{Cidr, ObjectName};
 use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 string_enum! {
     /// Whether a request is allowed or denied.
@@ -27,8 +24,7 @@ string_enum! {
 }
 
 /// The method and path of a request. All fields that are set must match.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("has(self.methods) || has(self.path)", "set methods, path or both"),
 ]))]
@@ -41,8 +37,7 @@ pub struct Operation {
 }
 
 /// A path, and how the request's path is matched against it.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct PathMatch {
     /// `Exact` matches only this path, `PathPrefix` (the default) also all paths below it. `RegularExpression` (RE2)
     /// must match the path including its query string: end it with `(\?.*)?`, or clients can bypass a `Deny` rule by
@@ -59,8 +54,7 @@ pub struct PathMatch {
 }
 
 /// Claims and scopes that the client's JWT must have.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("(has(self.claims) || has(self.scopes))", "set claims, scopes or both"),
 ]))]
@@ -107,8 +101,7 @@ pub struct AuthorizationHeaderMatch {
 }
 
 /// A client's location or network. All fields that are set must match.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "has(self.country) || has(self.region) || has(self.city) || has(self.asn) || has(self.isp) || \
@@ -137,8 +130,7 @@ pub struct ClientIpGeoLocation {
 }
 
 /// Types of anonymizing network. All fields that are set must match.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "has(self.isAnonymous) || has(self.isVPN) || has(self.isHosting) || has(self.isTor) || has(self.isProxy)",
@@ -160,8 +152,7 @@ pub struct GeoIpAnonymousMatch {
 }
 
 /// Rules that allow or deny requests.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct Authorization {
     /// Rules, evaluated in order. The first one that matches a request decides, and the rest are ignored.
     pub rules: Vec<AuthorizationRule>,
@@ -194,8 +185,7 @@ pub struct AuthorizationRule {
 }
 
 /// The client that sends a request. All fields that are set must match.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "(has(self.clientCIDRs) || has(self.jwt) || has(self.headers) || has(self.clientIPGeoLocations))",

@@ -1,25 +1,15 @@
 //! External authorization in SecurityPolicy.
 
-use crate::api::backend::cluster_settings::ClusterSettings;
-use crate::api::backend::cluster_settings::EnvoyBackendRef;
+use crate::api::backend::cluster_settings::{ClusterSettings, EnvoyBackendRef};
 use crate::api::duration::Duration;
 use crate::api::gateway_api::references::BackendObjectReference;
-use crate::api::schema::constraints::ErrorStatus;
-use crate::api::schema::constraints::Group;
-use crate::api::schema::constraints::Kind;
-use crate::api::schema::constraints::ObjectName;
-use crate::api::schema::rules::BACKEND_GROUPS;
-use crate::api::schema::rules::BACKEND_KINDS;
-use crate::api::schema::rules::SOME_BACKEND;
-use crate::api::schema::rules::rule;
+use crate::api::schema::constraints::{ErrorStatus, Group, Kind, ObjectName};
+use crate::api::schema::rules::{BACKEND_GROUPS, BACKEND_KINDS, SOME_BACKEND, rule};
 use crate::api::schema::string_enum::string_enum;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
 
 /// An external service that authorizes requests. Set `grpc` or `http`.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule("(has(self.grpc) || has(self.http))", "set grpc or http"),
     rule("(has(self.grpc) && !has(self.http)) || (!has(self.grpc) && has(self.http))", "set grpc or http, not both"),
@@ -58,8 +48,7 @@ pub struct ExtAuth {
 }
 
 /// A gRPC service that authorizes requests.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     SOME_BACKEND,
     BACKEND_KINDS,
@@ -76,8 +65,7 @@ pub struct GrpcExtAuthService {
 }
 
 /// An HTTP service that authorizes requests.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     SOME_BACKEND,
     BACKEND_KINDS,
@@ -103,8 +91,7 @@ pub struct HttpExtAuthService {
 }
 
 /// How much of the request body is sent to the service.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct BodyToExtAuth {
     /// Maximum body size, in bytes. Requests with a larger body are rejected with 413, even when `failOpen` is set.
     #[schemars(range(min = 1))]
@@ -142,8 +129,7 @@ string_enum! {
 }
 
 /// An entry of a ConfigMap or Secret in the same namespace.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "self.kind in ['ConfigMap', 'Secret'] && self.group in ['', 'v1']",

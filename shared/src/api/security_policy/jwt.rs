@@ -1,24 +1,14 @@
 //! JWT authentication: providers, token locations, and claims copied to headers.
 
-use crate::api::backend::cluster_settings::ClusterSettings;
-use crate::api::backend::cluster_settings::EnvoyBackendRef;
+use crate::api::backend::cluster_settings::{ClusterSettings, EnvoyBackendRef};
 use crate::api::duration::Duration;
-use crate::api::gateway_api::references::BackendObjectReference;
-use crate::api::gateway_api::references::LocalObjectReference;
+use crate::api::gateway_api::references::{BackendObjectReference, LocalObjectReference};
 use crate::api::schema::constraints::ObjectName;
-use crate::api::schema::rules::INLINE_OR_VALUE_REF;
-use crate::api::schema::rules::NO_RETRY_STATUSES;
-use crate::api::schema::rules::NO_RETRY_TIMEOUT;
-use crate::api::schema::rules::ONLY_BACKEND_REFS;
-use crate::api::schema::rules::rule;
+use crate::api::schema::rules::{INLINE_OR_VALUE_REF, NO_RETRY_STATUSES, NO_RETRY_TIMEOUT, ONLY_BACKEND_REFS, rule};
 use crate::api::schema::string_enum::string_enum;
-use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
 
 /// A claim that the backend gets in a header.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct ClaimToHeader {
     /// Header to copy the claim to. Any value that the client sent in it is replaced.
     pub header: String,
@@ -27,8 +17,7 @@ pub struct ClaimToHeader {
 }
 
 /// Where to look for tokens. All locations that are set are searched.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct JwtExtractor {
     /// Headers that may have the token.
     pub headers: Vec<JwtHeaderExtractor>,
@@ -39,8 +28,7 @@ pub struct JwtExtractor {
 }
 
 /// A header that may have a token.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct JwtHeaderExtractor {
     /// Name of the header.
     pub name: String,
@@ -50,8 +38,7 @@ pub struct JwtHeaderExtractor {
 }
 
 /// Authentication with JSON Web Tokens.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "!(has(self.optional) && has(self.failOpen))",
@@ -72,8 +59,7 @@ pub struct Jwt {
 }
 
 /// An issuer of tokens. Its keys are in `remoteJWKS` or `localJWKS`.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "(has(self.recomputeRoute) && self.recomputeRoute) ? size(self.claimToHeaders) > 0 : true",
@@ -111,8 +97,7 @@ pub struct JwtProvider {
 }
 
 /// Keys fetched from a URL.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     ONLY_BACKEND_REFS,
     NO_RETRY_TIMEOUT,
@@ -139,8 +124,7 @@ pub struct RemoteJwks {
 }
 
 /// Keys given here or in a ConfigMap.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [INLINE_OR_VALUE_REF]))]
 pub struct LocalJwks {
     /// Where the keys are: `Inline` (the default) in `inline`, `ValueRef` in the ConfigMap that `valueRef` names.

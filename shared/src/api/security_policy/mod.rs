@@ -9,26 +9,20 @@ use crate::api::duration::Duration;
 use crate::api::envoy_proxy::kubernetes_infra::MergeType;
 use crate::api::gateway_api::fraction::Fraction;
 use crate::api::gateway_api::references::SecretObjectReference;
-use crate::api::kubernetes::metadata::ObjectMeta;
-use crate::api::kubernetes::metadata::object;
+use crate::api::kubernetes::metadata::{ObjectMeta, object};
 use crate::api::policy::status::PolicyStatus;
-use crate::api::policy::target::LocalPolicyTargetReferenceWithSectionName;
-use crate::api::policy::target::TargetSelector;
+use crate::api::policy::target::{LocalPolicyTargetReferenceWithSectionName, TargetSelector};
 use crate::api::schema::constraints::Origin;
-use crate::api::schema::rules::MERGED_NOT_REPLACED;
-use crate::api::schema::rules::rule;
-use crate::api::schema::rules::target_rules;
+use crate::api::schema::rules::{MERGED_NOT_REPLACED, rule, target_rules};
 use authorization::Authorization;
 use ext_auth::ExtAuth;
 use jwt::Jwt;
 use oidc::Oidc;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// Controls who may send requests to a Gateway, a listener or a route.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct SecurityPolicy {
     /// Name, namespace, labels and annotations.
     #[serde(default)]
@@ -41,8 +35,7 @@ pub struct SecurityPolicy {
 }
 
 /// The targets and checks of a SecurityPolicy.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = target_rules(
     &["Gateway", "ListenerSet", "HTTPRoute", "GRPCRoute", "TCPRoute"],
     &["HTTPRoute", "GRPCRoute", "TCPRoute"],
@@ -110,8 +103,7 @@ pub struct ApiKeyAuth {
 }
 
 /// One location to look for the key in. Set `headers`, `params` or `cookies`.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "(has(self.headers) ? 1 : 0) + (has(self.params) ? 1 : 0) + (has(self.cookies) ? 1 : 0) == 1",
@@ -131,8 +123,7 @@ pub struct ExtractFrom {
 }
 
 /// HTTP Basic authentication, with user name and password.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct BasicAuth {
     /// Secret whose entry `.htpasswd` has a line for each user, `name:{SHA}hash`, as `htpasswd -s` writes it. Other
     /// hashes don't work.
@@ -142,8 +133,7 @@ pub struct BasicAuth {
 }
 
 /// Cross-origin resource sharing (CORS): what browsers allow pages from other origins to do.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct Cors {
     /// Origins whose pages may send requests, such as `https://shop.example.com`. `https://*.example.com` matches all
     /// subdomains, `*` every origin.
@@ -163,8 +153,7 @@ pub struct Cors {
 }
 
 /// Protection against cross-site request forgery (CSRF).
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct Csrf {
     /// Share of requests in shadow mode: they always pass, and the result is only counted in `csrf.request_valid` and
     /// `csrf.request_invalid`. When absent, the check is enforced for all requests. Start with 100 % to see what would

@@ -1,23 +1,16 @@
 //! OpenID Connect login: the provider, cookies, and requests that are not redirected.
 
-use crate::api::backend::cluster_settings::ClusterSettings;
-use crate::api::backend::cluster_settings::EnvoyBackendRef;
+use crate::api::backend::cluster_settings::{ClusterSettings, EnvoyBackendRef};
 use crate::api::duration::Duration;
-use crate::api::gateway_api::references::BackendObjectReference;
-use crate::api::gateway_api::references::SecretObjectReference;
+use crate::api::gateway_api::references::{BackendObjectReference, SecretObjectReference};
 use crate::api::schema::constraints::HeaderName;
-use crate::api::schema::rules::NO_RETRY_STATUSES;
-use crate::api::schema::rules::NO_RETRY_TIMEOUT;
-use crate::api::schema::rules::ONLY_BACKEND_REFS;
-use crate::api::schema::rules::rule;
+use crate::api::schema::rules::{NO_RETRY_STATUSES, NO_RETRY_TIMEOUT, ONLY_BACKEND_REFS, rule};
 use crate::api::string_match::StringMatch;
 use schemars::JsonSchema;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// Names of the cookies with tokens.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct OidcCookieNames {
     /// Name of the access token cookie. When absent, `AccessToken-` followed by a suffix specific to the policy.
     pub access_token: Option<String>,
@@ -26,8 +19,7 @@ pub struct OidcCookieNames {
 }
 
 /// Attributes of the login cookies.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 pub struct OidcCookieConfig {
     /// When browsers send the cookies with requests from other sites: `Strict` never, `Lax` when a link is followed,
     /// `None` always. When absent, browsers decide: mostly as with `Lax`.
@@ -46,8 +38,7 @@ pub struct OidcDenyRedirect {
 }
 
 /// A header to match.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct OidcDenyRedirectHeader {
     /// Name of the header, case-insensitive.
     #[schemars(length(min = 1))]
@@ -58,8 +49,7 @@ pub struct OidcDenyRedirectHeader {
 }
 
 /// Login with an OpenID Connect provider.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     rule(
         "(has(self.clientID) && !has(self.clientIDRef)) || (!has(self.clientID) && has(self.clientIDRef))",
@@ -129,8 +119,7 @@ pub struct Oidc {
 }
 
 /// An OpenID Connect provider.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema)]
+#[apply(crd_struct!)]
 #[schemars(extend("x-kubernetes-validations" = [
     ONLY_BACKEND_REFS,
     NO_RETRY_TIMEOUT,
@@ -158,8 +147,7 @@ pub struct OidcProvider {
 }
 
 /// How the backend gets the ID token.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[apply(crd_struct!)]
 pub struct OidcTokenForwarding {
     /// Header to send the token in. In `Authorization`, the token is prefixed with `Bearer `, and `forwardAccessToken`
     /// can't be used. It can't be `Host`.

@@ -54,8 +54,7 @@ mod tests {
     use crate::explain::question::{Kind, Question};
     use crate::gatewayapi::decision::RouteKind;
     use crate::pipeline;
-    use crate::resources::Resources;
-    use crate::resources::decode;
+    use crate::resources::{Resources, decode};
 
     const MANIFESTS: &str = "\
 apiVersion: gateway.networking.k8s.io/v1

@@ -18,9 +18,8 @@ use crate::gatewayapi::status::places::PolicyAncestors;
 use crate::ir::destination::RouteDestination;
 use crate::ir::route::http::HttpRoute;
 use crate::xds::cluster::empty;
-use crate::xds::plain_name;
-use crate::xds::rate_limit_service;
 use crate::xds::table::{ResourceType, Table};
+use crate::xds::{plain_name, rate_limit_service};
 
 /// The names of the Envoy resources generated from an object in one fleet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -26,9 +26,7 @@ pub struct Graph {
 }
 
 /// An object, a part of one, or a group of collapsed nodes.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[apply(output_struct!)]
 pub struct Node {
     /// The ID that edges refer to: `HTTPRoute/shop/checkout/rule/0`.
     pub id: String,

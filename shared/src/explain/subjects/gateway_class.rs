@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use crate::api::gateway_api::gateway_class::GatewayClass;
 use crate::api::kubernetes::metadata::Object as _;
-use crate::explain::facts::Facts;
-use crate::explain::facts::provenance;
+use crate::explain::facts::{Facts, provenance};
 use crate::explain::findings as catalogue;
 use crate::explain::layers::intermediate::fleets_in_words;
 use crate::explain::layers::parent_fault::refused_class;

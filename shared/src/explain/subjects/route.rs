@@ -1,7 +1,6 @@
 //! A Route, layer by layer.
 
-use crate::explain::facts::Facts;
-use crate::explain::facts::provenance;
+use crate::explain::facts::{Facts, provenance};
 use crate::explain::layers::{attachment, delivery, intermediate, snapshot, warming};
 use crate::explain::report::{Layer, LayerName, Verdict};
 use crate::gatewayapi::decision::{ParentDecision, RouteFragment};

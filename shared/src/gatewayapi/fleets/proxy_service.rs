@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use super::FleetPlan;
-use super::infra;
+use super::{FleetPlan, infra};
 use crate::api::envoy_proxy::EnvoyProxy;
 use crate::api::gateway_api::gateway::Gateway;
 use crate::api::kubernetes::metadata::Object;

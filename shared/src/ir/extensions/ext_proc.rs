@@ -8,19 +8,15 @@ use crate::ir::traffic::TrafficFeatures;
 use std::sync::Arc;
 
 /// A service that reads and changes requests and responses.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ExtProc {
     /// Unique name, used in the filter name.
-    #[serde(default)]
     pub name: String,
     /// The server.
-    #[serde(default)]
     pub destination: RouteDestination,
     /// Traffic settings for calls to the server.
     pub traffic: Option<Arc<TrafficFeatures>>,
     /// The authority header.
-    #[serde(default)]
     pub authority: String,
     /// Timeout for each response from the processor.
     pub message_timeout: Option<Duration>,
@@ -29,12 +25,12 @@ pub struct ExtProc {
     /// Whether requests pass when it fails.
     pub fail_open: Option<bool>,
     /// Whether it sees request headers.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub request_header_processing: bool,
     /// How request bodies are sent to it.
     pub request_body_processing_mode: Option<ExtProcBodyProcessingMode>,
     /// Whether it sees response headers.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub response_header_processing: bool,
     /// How response bodies are sent to it.
     pub response_body_processing_mode: Option<ExtProcBodyProcessingMode>,
@@ -47,7 +43,7 @@ pub struct ExtProc {
     /// Metadata namespaces it may write to.
     pub receiving_metadata_namespaces: Vec<String>,
     /// Whether it may override the processing mode.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub allow_mode_override: bool,
     /// The status when it fails.
     pub status_on_error: Option<i32>,

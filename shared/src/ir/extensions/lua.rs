@@ -1,7 +1,6 @@
 //! Lua scripts.
 
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// A Lua script.

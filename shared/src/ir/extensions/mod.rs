@@ -11,8 +11,7 @@ use lua::Lua;
 use wasm::Wasm;
 
 /// All extension policy settings.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct EnvoyExtensionFeatures {
     /// External processors.
     pub ext_procs: Vec<ExtProc>,

@@ -1,10 +1,8 @@
 //! What counts as absent in the serialized form.
 
-use serde::Deserialize;
-use serde::Deserializer;
-use serde::de::DeserializeOwned;
-use serde::de::IntoDeserializer;
 use serde::de::value::StringDeserializer;
+use serde::de::{DeserializeOwned, IntoDeserializer};
+use serde::{Deserialize, Deserializer};
 
 /// Whether `value` is what an absent field decodes to.
 pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {

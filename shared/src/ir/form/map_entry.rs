@@ -1,18 +1,14 @@
 //! Key-value pairs, stored in lists to preserve their order.
 
 use crate::api::envoy_proxy::tracing::CustomTag;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// One pair of a string map.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(ir_struct!)]
 pub struct MapEntry {
     /// The key.
-    #[serde(default)]
     pub key: String,
     /// The value.
-    #[serde(default)]
     pub value: String,
 }
 

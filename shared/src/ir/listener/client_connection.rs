@@ -3,8 +3,7 @@
 use crate::api::duration::Duration;
 
 /// Timeouts of client connections and requests.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ClientTimeout {
     /// Timeouts of the connection.
     pub tcp: Option<TcpClientTimeout>,
@@ -13,8 +12,7 @@ pub struct ClientTimeout {
 }
 
 /// Timeouts of a client connection.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct TcpClientTimeout {
     /// How long it may be idle.
     pub idle_timeout: Option<Duration>,
@@ -25,8 +23,7 @@ pub struct TcpClientTimeout {
 }
 
 /// Timeouts of a client's requests.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct HttpClientTimeout {
     /// How long the whole request may take to arrive.
     pub request_received_timeout: Option<Duration>,
@@ -39,8 +36,7 @@ pub struct HttpClientTimeout {
 }
 
 /// Limits and buffers of client connections.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ClientConnection {
     /// Limits on connections.
     pub limit: Option<ConnectionLimit>,
@@ -51,8 +47,7 @@ pub struct ClientConnection {
 }
 
 /// Limits on client connections.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ConnectionLimit {
     /// Connections allowed at once.
     pub value: Option<u64>,
@@ -67,8 +62,7 @@ pub struct ConnectionLimit {
 }
 
 /// TCP keepalive probes, towards clients or upstreams.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct TcpKeepalive {
     /// Unanswered probes before the connection is dropped.
     pub probes: Option<u32>,

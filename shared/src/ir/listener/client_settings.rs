@@ -1,17 +1,13 @@
 //! How HTTP listeners treat what clients send: paths, hosts, headers, protocol options.
 
-use crate::api::client_traffic_policy::requests::PathEscapedSlashAction;
-use crate::api::client_traffic_policy::requests::RequestIdAction;
-use crate::api::client_traffic_policy::requests::WithUnderscoresAction;
-use crate::api::client_traffic_policy::requests::XfccCertData;
-use crate::api::client_traffic_policy::requests::XfccForwardMode;
+use crate::api::client_traffic_policy::requests::{
+    PathEscapedSlashAction, RequestIdAction, WithUnderscoresAction, XfccCertData, XfccForwardMode,
+};
 use crate::api::duration::Duration;
-use crate::ir::form::absence::empty_as_none;
-use crate::ir::form::absence::is_default;
+use crate::ir::form::absence::{empty_as_none, is_default};
 use crate::ir::route::header::AddHeader;
 use crate::ir::route::string_match::StringMatch;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// Normalization of request paths.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -26,26 +22,23 @@ pub struct PathSettings {
 }
 
 /// Normalization of the Host header.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(ir_struct!)]
 pub struct HostSettings {
     /// Whether a trailing dot is removed.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub strip_trailing_host_dot: bool,
 }
 
 /// PROXY protocol expected from clients.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(ir_struct!)]
 pub struct ProxyProtocolSettings {
     /// Whether connections without it are accepted too.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub optional: bool,
 }
 
 /// Treatment of the `x-forwarded-client-cert` header.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct XForwardedClientCert {
     /// Whether to strip, keep, append or set it.
     #[serde(deserialize_with = "empty_as_none")]
@@ -55,35 +48,32 @@ pub struct XForwardedClientCert {
 }
 
 /// HTTP/1 options of a listener.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct Http1Settings {
     /// Whether trailers are proxied.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub enable_trailers: bool,
     /// Whether header names keep their case.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub preserve_header_case: bool,
     /// HTTP/1.0 is accepted when set.
     pub http10: Option<Http10Settings>,
     /// Whether the connection duration limit closes HTTP/1 connections without waiting for a response.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub disable_safe_max_connection_duration: bool,
     /// Upgrades to ignore instead of refusing.
     pub ignored_upgrade_types: Vec<StringMatch>,
 }
 
 /// HTTP/1.0 options.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct Http10Settings {
     /// The host of requests that have none.
     pub default_host: Option<String>,
 }
 
 /// HTTP/2 options, of a listener or an upstream.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct Http2Settings {
     /// Flow control window of a stream, in bytes. The two windows have each other's names in the serialized form:
     /// Envoy Gateway v1.9.0 writes them so.
@@ -101,8 +91,7 @@ pub struct Http2Settings {
 }
 
 /// HTTP/2 PING keepalive.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct Http2KeepaliveSettings {
     /// Time between PINGs.
     pub interval: Option<Duration>,
@@ -127,14 +116,13 @@ pub struct GrpcSettings {
 }
 
 /// What a listener does to headers.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct HeaderSettings {
     /// Whether `x-envoy-*` headers are sent.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub enable_envoy_headers: bool,
     /// Whether `x-ratelimit-*` headers are left out.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub disable_rate_limit_headers: bool,
     /// Treatment of `x-forwarded-client-cert`.
     pub x_forwarded_client_cert: Option<XForwardedClientCert>,

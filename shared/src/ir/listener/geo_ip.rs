@@ -1,16 +1,14 @@
 //! GeoIP providers, which locate client addresses.
 
 /// A GeoIP provider.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct GeoIpProvider {
     /// MaxMind database files.
     pub max_mind: Option<GeoIpMaxMindProvider>,
 }
 
 /// Paths of MaxMind databases inside the proxy.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct GeoIpMaxMindProvider {
     /// Cities.
     pub city_db_path: Option<String>,

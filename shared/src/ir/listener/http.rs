@@ -1,46 +1,37 @@
 //! HTTP and HTTPS listeners.
 
-use crate::api::client_traffic_policy::requests::ClientIpDetectionSettings;
-use crate::api::client_traffic_policy::requests::HealthCheckSettings;
+use crate::api::client_traffic_policy::requests::{ClientIpDetectionSettings, HealthCheckSettings};
 use crate::api::envoy_proxy::RequestIdExtensionAction;
-use crate::ir::form::absence::is_default;
-use crate::ir::form::absence::null_as_default;
+use crate::ir::form::absence::{is_default, null_as_default};
 use crate::ir::listener::CoreListenerDetails;
-use crate::ir::listener::client_connection::ClientConnection;
-use crate::ir::listener::client_connection::ClientTimeout;
-use crate::ir::listener::client_connection::TcpKeepalive;
-use crate::ir::listener::client_settings::GrpcSettings;
-use crate::ir::listener::client_settings::HeaderSettings;
-use crate::ir::listener::client_settings::HostSettings;
-use crate::ir::listener::client_settings::Http1Settings;
-use crate::ir::listener::client_settings::Http2Settings;
-use crate::ir::listener::client_settings::Http3Settings;
-use crate::ir::listener::client_settings::PathSettings;
-use crate::ir::listener::client_settings::ProxyProtocolSettings;
+use crate::ir::listener::client_connection::{ClientConnection, ClientTimeout, TcpKeepalive};
+use crate::ir::listener::client_settings::{
+    GrpcSettings, HeaderSettings, HostSettings, Http1Settings, Http2Settings, Http3Settings, PathSettings,
+    ProxyProtocolSettings,
+};
 use crate::ir::listener::geo_ip::GeoIpProvider;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::tls::TlsConfig;
 use std::sync::Arc;
 
 /// One HTTP or HTTPS listener with its routes.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct HttpListener {
     /// Name, address and port.
     #[serde(flatten)]
     pub core: CoreListenerDetails,
     /// Hostnames it serves; `*` matches all.
-    #[serde(default, deserialize_with = "null_as_default")]
+    #[serde(deserialize_with = "null_as_default")]
     #[serde_with(skip_apply)]
     pub hostnames: Vec<String>,
     /// TLS termination; none on cleartext listeners.
     pub tls: Option<TlsConfig>,
     /// Whether its certificates overlap with those of another listener on the port, which rules out HTTP/2 connection
     /// reuse.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub tls_overlaps: bool,
     /// Routes in the order Envoy matches them; shared with the fragments they come from.
-    #[serde(default, deserialize_with = "null_as_default", skip_serializing_if = "is_default")]
+    #[serde(deserialize_with = "null_as_default", skip_serializing_if = "is_default")]
     pub routes: Arc<[Arc<HttpRoute>]>,
     /// Keepalive of client connections.
     pub tcp_keepalive: Option<TcpKeepalive>,
@@ -55,7 +46,6 @@ pub struct HttpListener {
     #[serde(rename = "geoIPProvider")]
     pub geo_ip_provider: Option<GeoIpProvider>,
     /// Normalization of request paths.
-    #[serde(default)]
     pub path: PathSettings,
     /// Normalization of the Host header.
     pub host: Option<HostSettings>,
@@ -74,10 +64,10 @@ pub struct HttpListener {
     /// Limits and buffers of client connections.
     pub connection: Option<ClientConnection>,
     /// Keep routes as written instead of sorting by precedence.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub preserve_route_order: bool,
     /// Set the scheme header from the upstream connection.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub match_backend_scheme: bool,
     /// How the request ID extension takes part in tracing.
     #[serde(rename = "requestID")]

@@ -12,25 +12,20 @@ use crate::api::envoy_proxy::IpFamily;
 use crate::ir::form::absence::is_default;
 use crate::ir::metadata::ResourceMetadata;
 use crate::ir::route::extension_ref::UnstructuredRef;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// Name, address and port of a listener.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct CoreListenerDetails {
     /// `namespace/gateway/section` of the listener.
-    #[serde(default)]
     pub name: String,
     /// The IP address to bind.
-    #[serde(default)]
     pub address: String,
     /// The port to bind inside the proxy's container.
-    #[serde(default)]
     pub port: u32,
     /// The port clients use; 0 when it isn't known.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub external_port: u32,
     /// Objects for an extension server.
     pub extension_refs: Vec<UnstructuredRef>,

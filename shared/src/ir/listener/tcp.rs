@@ -2,26 +2,20 @@
 
 use crate::ir::destination::RouteDestination;
 use crate::ir::listener::CoreListenerDetails;
-use crate::ir::listener::client_connection::ClientConnection;
-use crate::ir::listener::client_connection::ClientTimeout;
-use crate::ir::listener::client_connection::TcpKeepalive;
+use crate::ir::listener::client_connection::{ClientConnection, ClientTimeout, TcpKeepalive};
 use crate::ir::listener::client_settings::ProxyProtocolSettings;
 use crate::ir::metadata::ResourceMetadata;
 use crate::ir::security::authorization::Authorization;
 use crate::ir::tls::TlsConfig;
 use crate::ir::traffic::circuit_breaker::CircuitBreaker;
-use crate::ir::traffic::connection::BackendConnection;
-use crate::ir::traffic::connection::Dns;
-use crate::ir::traffic::connection::Preconnect;
-use crate::ir::traffic::connection::ProxyProtocol;
+use crate::ir::traffic::connection::{BackendConnection, Dns, Preconnect, ProxyProtocol};
 use crate::ir::traffic::health_check::HealthCheck;
 use crate::ir::traffic::load_balancer::LoadBalancer;
 use crate::ir::traffic::timeout::Timeout;
 use std::sync::Arc;
 
 /// One TCP or TLS listener.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct TcpListener {
     /// Name, address and port.
     #[serde(flatten)]
@@ -41,11 +35,9 @@ pub struct TcpListener {
 }
 
 /// One TCP or TLS route.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct TcpRoute {
     /// Unique in its listener.
-    #[serde(default)]
     pub name: String,
     /// The name used in its statistics.
     pub stat_name: Option<String>,
@@ -78,8 +70,7 @@ pub struct TcpRoute {
 }
 
 /// TLS of a TCP route.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct Tls {
     /// Server names to match without terminating.
     pub inspector: Option<TlsInspectorConfig>,
@@ -88,8 +79,7 @@ pub struct Tls {
 }
 
 /// The SNI names a connection must match.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct TlsInspectorConfig {
     /// The names; a leading `*.` matches any subdomain.
     pub snis: Vec<String>,

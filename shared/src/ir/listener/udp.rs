@@ -7,8 +7,7 @@ use crate::ir::traffic::load_balancer::LoadBalancer;
 use std::sync::Arc;
 
 /// One UDP listener.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct UdpListener {
     /// Name, address and port.
     #[serde(flatten)]
@@ -18,11 +17,9 @@ pub struct UdpListener {
 }
 
 /// One UDP route.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct UdpRoute {
     /// Its name.
-    #[serde(default)]
     pub name: String,
     /// Where datagrams go.
     pub destination: Option<Arc<RouteDestination>>,

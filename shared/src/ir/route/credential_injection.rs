@@ -3,17 +3,14 @@
 use crate::ir::form::bytes::PrivateBytes;
 
 /// A credential to add to requests.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct CredentialInjection {
     /// Unique name, used in the filter and secret names.
-    #[serde(default)]
     pub name: String,
     /// The header to write; Authorization when not set.
     pub header: Option<String>,
     /// Whether an existing header is replaced.
     pub overwrite: Option<bool>,
     /// The header's value.
-    #[serde(default)]
     pub credential: PrivateBytes,
 }

@@ -7,8 +7,7 @@ use serde_json::Value;
 use crate::api::written::Written;
 
 /// An object passed to an extension server as it is.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct UnstructuredRef {
     /// The object.
     pub object: Option<Arc<Value>>,

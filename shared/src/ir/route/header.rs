@@ -2,8 +2,7 @@
 
 use crate::ir::form::absence::null_as_default;
 use crate::values::SubstitutionFormat;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A header to add to a request or response.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -20,19 +20,16 @@ use crate::ir::traffic::retry::Retry;
 use std::sync::Arc;
 
 /// One match of one rule on one hostname. Rare and big members are boxed: thousands of these are alive at once.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct HttpRoute {
     /// Unique in its listener; also the name of the Envoy route.
-    #[serde(default)]
     pub name: Arc<str>,
     /// The name used in its statistics.
     pub stat_name: Option<Arc<str>>,
     /// The hostname it is for; `*` matches all.
-    #[serde(default)]
     pub hostname: Arc<str>,
     /// Whether its upstreams speak HTTP/2 (gRPC routes).
-    #[serde(rename = "isHTTP2", default)]
+    #[serde(rename = "isHTTP2")]
     pub is_http2: bool,
     /// The path match.
     pub path_match: Option<StringMatch>,
@@ -116,8 +113,7 @@ impl HttpRoute {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ir::destination::DestinationEndpoint;
-    use crate::ir::destination::DestinationSetting;
+    use crate::ir::destination::{DestinationEndpoint, DestinationSetting};
 
     fn route(settings: Vec<DestinationSetting>) -> HttpRoute {
         let destination = RouteDestination { name: "d".into(), settings, ..RouteDestination::default() };

@@ -1,11 +1,9 @@
 //! Redirects sent by Envoy itself.
 
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A redirect; unset fields keep the request's value.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct Redirect {
     /// The scheme to go to.
     pub scheme: Option<String>,

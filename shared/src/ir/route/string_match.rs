@@ -3,11 +3,9 @@
 use crate::values::RegularExpression;
 
 /// How a string, often a named one, is compared. One kind of comparison is set.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct StringMatch {
     /// The header, parameter or other thing compared; empty when there is only one.
-    #[serde(default)]
     pub name: String,
     /// It equals this.
     pub exact: Option<String>,
@@ -18,7 +16,6 @@ pub struct StringMatch {
     /// This RE2 expression matches all of it.
     pub safe_regex: Option<RegularExpression>,
     /// Whether each distinct value is counted separately (for rate limits).
-    #[serde(default)]
     pub distinct: bool,
     /// Whether the match is inverted.
     pub invert: Option<bool>,

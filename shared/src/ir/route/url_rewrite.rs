@@ -2,12 +2,10 @@
 
 use crate::ir::route::redirect::HttpPathModifier;
 use crate::values::RegularExpression;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// How a request's URL changes.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct UrlRewrite {
     /// How the path changes.
     pub path: Option<ExtendedHttpPathModifier>,
@@ -18,8 +16,7 @@ pub struct UrlRewrite {
 }
 
 /// How a path changes. One kind of rewrite is set.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ExtendedHttpPathModifier {
     /// Full or prefix replacement, as in redirects.
     #[serde(flatten)]
@@ -40,8 +37,7 @@ pub struct RegexMatchReplace {
 }
 
 /// How the host changes. One kind of rewrite is set.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct HttpHostModifier {
     /// To this hostname.
     pub name: Option<String>,

@@ -2,17 +2,14 @@
 
 use crate::ir::form::absence::null_as_default;
 use crate::ir::form::bytes::PrivateBytes;
-use serde::Deserialize;
-use serde::Serialize;
 
 /// API keys to check.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ApiKeyAuth {
     /// Clients and their keys.
     pub credentials: Vec<ApiKeyCredential>,
     /// Where keys are looked for, in order.
-    #[serde(default, deserialize_with = "null_as_default")]
+    #[serde(deserialize_with = "null_as_default")]
     #[serde_with(skip_apply)]
     pub extract_from: Vec<ExtractFrom>,
     /// The header that forwards the client ID upstream.
@@ -23,20 +20,16 @@ pub struct ApiKeyAuth {
 }
 
 /// A client and its key.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(ir_struct!)]
 pub struct ApiKeyCredential {
     /// The client.
-    #[serde(default)]
     pub client: PrivateBytes,
     /// Its key.
-    #[serde(default)]
     pub key: PrivateBytes,
 }
 
 /// Where keys are looked for. One field is set.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ExtractFrom {
     /// In these headers.
     pub headers: Vec<String>,

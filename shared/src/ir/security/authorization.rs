@@ -1,10 +1,8 @@
 //! Authorization rules.
 
-use crate::api::security_policy::authorization::AuthorizationAction;
-use crate::api::security_policy::authorization::AuthorizationHeaderMatch;
-use crate::api::security_policy::authorization::ClientIpGeoLocation;
-use crate::api::security_policy::authorization::JwtPrincipal;
-use crate::api::security_policy::authorization::Operation;
+use crate::api::security_policy::authorization::{
+    AuthorizationAction, AuthorizationHeaderMatch, ClientIpGeoLocation, JwtPrincipal, Operation,
+};
 use crate::ir::traffic::rate_limit::CidrMatch;
 
 /// Authorization rules and their default action.
@@ -36,8 +34,7 @@ pub struct AuthorizationRule {
 }
 
 /// The clients a rule matches; every field that is set must match.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct Principal {
     /// From one of these addresses.
     #[serde(rename = "clientCIDRs")]

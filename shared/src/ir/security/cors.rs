@@ -5,8 +5,7 @@ use crate::ir::form::absence::is_default;
 use crate::ir::route::string_match::StringMatch;
 
 /// Which other origins may use a route, and how.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct Cors {
     /// Origins.
     pub allow_origins: Vec<StringMatch>,
@@ -19,6 +18,6 @@ pub struct Cors {
     /// How long browsers may cache a preflight response.
     pub max_age: Option<Duration>,
     /// Whether credentials such as cookies may be sent.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub allow_credentials: bool,
 }

@@ -4,8 +4,7 @@ use crate::api::gateway_api::fraction::Fraction;
 use crate::ir::route::string_match::StringMatch;
 
 /// Mutating requests must come from the same origin.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct Csrf {
     /// The fraction of requests in shadow mode (counted, not rejected); zero if not set.
     pub shadow_fraction: Option<Fraction>,

@@ -4,16 +4,12 @@ use crate::api::duration::Duration;
 use crate::ir::destination::RouteDestination;
 use crate::ir::form::bytes::PrivateBytes;
 use crate::ir::traffic::TrafficFeatures;
-use serde::Deserialize;
-use serde::Serialize;
 use std::sync::Arc;
 
 /// An external authorization service. One protocol is set.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ExtAuth {
     /// Unique name, used in the filter name.
-    #[serde(default)]
     pub name: String,
     /// A gRPC service.
     pub grpc: Option<GrpcExtAuthService>,
@@ -40,54 +36,42 @@ pub struct ExtAuth {
 }
 
 /// How much of the request body is sent to the service.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(ir_struct!)]
 pub struct BodyToExtAuth {
     /// The limit, in bytes.
-    #[serde(default)]
     pub max_request_bytes: u32,
 }
 
 /// A key-value pair sent to the service. (The name's spelling is Envoy Gateway's.)
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(ir_struct!)]
 pub struct ContextExtention {
     /// Its name.
-    #[serde(default)]
     pub name: String,
     /// Its value.
-    #[serde(default)]
     pub value: PrivateBytes,
 }
 
 /// An HTTP authorization service.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct HttpExtAuthService {
     /// The server.
-    #[serde(default)]
     pub destination: RouteDestination,
     /// The Host header.
-    #[serde(default)]
     pub authority: String,
     /// A prefix for the request's path.
-    #[serde(default)]
     pub path: String,
     /// A replacement for the request's path.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub path_override: String,
     /// Headers of its response to forward upstream.
     pub headers_to_backend: Vec<String>,
 }
 
 /// A gRPC authorization service.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(ir_struct!)]
 pub struct GrpcExtAuthService {
     /// The server.
-    #[serde(default)]
     pub destination: RouteDestination,
     /// The authority header.
-    #[serde(default)]
     pub authority: String,
 }

@@ -1,36 +1,32 @@
 //! JSON Web Tokens.
 
 use crate::api::duration::Duration;
-use crate::api::security_policy::jwt::ClaimToHeader;
-use crate::api::security_policy::jwt::JwtExtractor;
+use crate::api::security_policy::jwt::{ClaimToHeader, JwtExtractor};
 use crate::ir::destination::RouteDestination;
 use crate::ir::form::absence::is_default;
 use crate::ir::traffic::TrafficFeatures;
 use std::sync::Arc;
 
 /// JWT authentication settings.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct Jwt {
     /// Whether requests without a token are allowed.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub allow_missing: bool,
     /// Whether requests with an invalid token are allowed too.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub allow_missing_or_failed: bool,
     /// The providers; a token from any of them is accepted.
     pub providers: Vec<JwtProvider>,
 }
 
 /// An issuer of tokens.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct JwtProvider {
     /// Unique name.
-    #[serde(default)]
     pub name: String,
     /// Its `iss` claim.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub issuer: String,
     /// Accepted `aud` claims; all when empty.
     pub audiences: Vec<String>,
@@ -49,15 +45,13 @@ pub struct JwtProvider {
 }
 
 /// Keys fetched by the proxy.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct RemoteJwks {
     /// The server.
     pub destination: Option<Arc<RouteDestination>>,
     /// Traffic settings for calls to the server.
     pub traffic: Option<Arc<TrafficFeatures>>,
     /// The keys' URI.
-    #[serde(default)]
     pub uri: String,
     /// How long the keys are cached.
     pub cache_duration: Option<Duration>,

@@ -19,8 +19,7 @@ use jwt::Jwt;
 use oidc::Oidc;
 
 /// All security policy settings.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct SecurityFeatures {
     /// CORS.
     pub cors: Option<Box<Cors>>,

@@ -1,9 +1,7 @@
 //! Login by OpenID Connect.
 
 use crate::api::duration::Duration;
-use crate::api::security_policy::oidc::OidcCookieConfig;
-use crate::api::security_policy::oidc::OidcCookieNames;
-use crate::api::security_policy::oidc::OidcDenyRedirect;
+use crate::api::security_policy::oidc::{OidcCookieConfig, OidcCookieNames, OidcDenyRedirect};
 use crate::ir::destination::RouteDestination;
 use crate::ir::form::absence::is_default;
 use crate::ir::form::bytes::PrivateBytes;
@@ -11,39 +9,36 @@ use crate::ir::traffic::TrafficFeatures;
 use std::sync::Arc;
 
 /// Login by OpenID Connect.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct Oidc {
     /// Unique name, used in the filter name.
-    #[serde(default)]
     pub name: String,
     /// The OIDC provider.
-    #[serde(default)]
     pub provider: OidcProvider,
     /// The OAuth client ID.
-    #[serde(rename = "clientID", default)]
+    #[serde(rename = "clientID")]
     pub client_id: String,
     /// The OAuth client secret.
-    #[serde(default, skip_serializing_if = "PrivateBytes::is_empty")]
+    #[serde(skip_serializing_if = "PrivateBytes::is_empty")]
     pub client_secret: PrivateBytes,
     /// The key that signs cookies.
-    #[serde(default, skip_serializing_if = "PrivateBytes::is_empty")]
+    #[serde(skip_serializing_if = "PrivateBytes::is_empty")]
     pub hmac_secret: PrivateBytes,
     /// The requested scopes.
     pub scopes: Vec<String>,
     /// The requested resources.
     pub resources: Vec<String>,
     /// The URL the provider redirects to after login.
-    #[serde(rename = "redirectURL", default, skip_serializing_if = "String::is_empty")]
+    #[serde(rename = "redirectURL", skip_serializing_if = "String::is_empty")]
     pub redirect_url: String,
     /// The path of the redirect URL.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub redirect_path: String,
     /// The path that logs users out.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub logout_path: String,
     /// Whether the access token is sent upstream.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub forward_access_token: bool,
     /// The header in which the id token is sent upstream.
     #[serde(rename = "forwardIDTokenHeader")]
@@ -52,7 +47,7 @@ pub struct Oidc {
     #[serde(rename = "defaultTokenTTL")]
     pub default_token_ttl: Option<Duration>,
     /// Whether tokens are renewed with the refresh token.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub refresh_token: bool,
     /// Lifetime of refresh tokens that come without an expiry.
     #[serde(rename = "defaultRefreshTokenTTL")]
@@ -61,7 +56,7 @@ pub struct Oidc {
     #[serde(rename = "csrfTokenTTL")]
     pub csrf_token_ttl: Option<Duration>,
     /// A suffix that makes this filter's cookie names unique.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub cookie_suffix: String,
     /// Names of cookies.
     pub cookie_name_overrides: Option<OidcCookieNames>,
@@ -70,28 +65,25 @@ pub struct Oidc {
     /// Attributes of cookies.
     pub cookie_config: Option<OidcCookieConfig>,
     /// Whether requests that carry a token skip the login.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub pass_through_auth_header: bool,
     /// Whether tokens are stored in cookies unencrypted.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub disable_token_encryption: bool,
     /// Requests that get 401 instead of a redirect.
     pub deny_redirect: Option<OidcDenyRedirect>,
 }
 
 /// An OIDC provider.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct OidcProvider {
     /// The server.
     pub destination: Option<Arc<RouteDestination>>,
     /// Traffic settings for calls to the server.
     pub traffic: Option<Arc<TrafficFeatures>>,
     /// The URL where users log in.
-    #[serde(default)]
     pub authorization_endpoint: String,
     /// The URL where tokens are requested.
-    #[serde(default)]
     pub token_endpoint: String,
     /// The URL where users are logged out.
     pub end_session_endpoint: Option<String>,

@@ -1,7 +1,6 @@
 //! Access logs.
 
-use crate::api::envoy_proxy::access_log::AlsEnvoyProxyAccessLogType;
-use crate::api::envoy_proxy::access_log::ProxyAccessLogType;
+use crate::api::envoy_proxy::access_log::{AlsEnvoyProxyAccessLogType, ProxyAccessLogType};
 use crate::api::gateway_api::http_route_rule_filter::HttpHeader;
 use crate::ir::destination::RouteDestination;
 use crate::ir::form::absence::is_default;
@@ -10,8 +9,7 @@ use crate::ir::traffic::TrafficFeatures;
 use std::sync::Arc;
 
 /// All access logs.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct AccessLog {
     /// Lines of text in files.
     pub text: Vec<TextAccessLog>,
@@ -24,30 +22,26 @@ pub struct AccessLog {
 }
 
 /// Lines of text in a file.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct TextAccessLog {
     /// CEL expressions that must be true for an entry to be logged.
     pub cel_matches: Vec<String>,
     /// The line's format.
     pub format: Option<String>,
     /// The file.
-    #[serde(default)]
     pub path: String,
     /// Whether it is a listener or a route log; both if not set.
     pub log_type: Option<ProxyAccessLogType>,
 }
 
 /// JSON in a file.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct JsonAccessLog {
     /// CEL expressions that must be true for an entry to be logged.
     pub cel_matches: Vec<String>,
     /// The object's fields.
     pub json: Vec<MapEntry>,
     /// The file.
-    #[serde(default)]
     pub path: String,
     /// Whether it is a listener or a route log; both if not set.
     pub log_type: Option<ProxyAccessLogType>,
@@ -80,8 +74,7 @@ pub struct AlsAccessLog {
 }
 
 /// Headers that are logged.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct AlsAccessLogHttp {
     /// Request headers.
     pub request_headers: Vec<String>,
@@ -92,13 +85,12 @@ pub struct AlsAccessLogHttp {
 }
 
 /// Sent to an OpenTelemetry collector.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct OpenTelemetryAccessLog {
     /// CEL expressions that must be true for an entry to be logged.
     pub cel_matches: Vec<String>,
     /// The authority header.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub authority: String,
     /// The entry's body.
     pub text: Option<String>,
@@ -109,7 +101,7 @@ pub struct OpenTelemetryAccessLog {
     /// Headers sent to the collector.
     pub headers: Vec<HttpHeader>,
     /// The server.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub destination: RouteDestination,
     /// Traffic settings for calls to the server.
     pub traffic: Option<Arc<TrafficFeatures>>,

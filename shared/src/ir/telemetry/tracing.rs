@@ -1,12 +1,10 @@
 //! Tracing of every HTTP listener.
 
-use crate::api::envoy_proxy::tracing::TracingProvider;
-use crate::api::envoy_proxy::tracing::TracingSpanName;
+use crate::api::envoy_proxy::tracing::{TracingProvider, TracingSpanName};
 use crate::api::gateway_api::http_route_rule_filter::HttpHeader;
 use crate::ir::destination::RouteDestination;
 use crate::ir::form::absence::is_default;
-use crate::ir::form::map_entry::CustomTagMapEntry;
-use crate::ir::form::map_entry::MapEntry;
+use crate::ir::form::map_entry::{CustomTagMapEntry, MapEntry};
 use crate::ir::traffic::TrafficFeatures;
 use std::sync::Arc;
 

@@ -3,8 +3,7 @@
 use crate::api::duration::Duration;
 
 /// Rejects requests while upstreams are failing.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct AdmissionControl {
     /// The window over which the success rate is measured.
     pub sampling_window: Option<Duration>,
@@ -21,8 +20,7 @@ pub struct AdmissionControl {
 }
 
 /// What counts as success.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct AdmissionControlSuccessCriteria {
     /// For HTTP.
     pub http: Option<HttpSuccessCriteria>,
@@ -31,16 +29,14 @@ pub struct AdmissionControlSuccessCriteria {
 }
 
 /// HTTP responses that count as successful.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct HttpSuccessCriteria {
     /// These statuses.
     pub status_codes: Vec<i32>,
 }
 
 /// gRPC responses that count as successful.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct GrpcSuccessCriteria {
     /// These codes by name.
     pub status_codes: Vec<String>,

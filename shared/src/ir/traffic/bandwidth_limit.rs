@@ -1,8 +1,7 @@
 //! Bandwidth limits.
 
 /// Bandwidth limits for each direction.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct BandwidthLimit {
     /// Towards the upstream.
     pub request: Option<BandwidthLimitConfig>,
@@ -11,19 +10,16 @@ pub struct BandwidthLimit {
 }
 
 /// The limit of one direction.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct BandwidthLimitConfig {
     /// KiB per second.
-    #[serde(default)]
     pub limit_kibps: u64,
     /// Trailers that report the delay.
     pub response_trailers: Option<BandwidthLimitResponseTrailers>,
 }
 
 /// Response trailers that report the delay caused by the limit.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct BandwidthLimitResponseTrailers {
     /// The prefix of their names.
     pub prefix: Option<String>,

@@ -1,11 +1,7 @@
 //! Circuit breakers.
 
-use serde::Deserialize;
-use serde::Serialize;
-
 /// Limits of one cluster.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct CircuitBreaker {
     /// Connections.
     pub max_connections: Option<u32>,
@@ -24,21 +20,17 @@ pub struct CircuitBreaker {
 }
 
 /// Limits of one endpoint.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct PerEndpointCircuitBreakers {
     /// Connections.
     pub max_connections: Option<u32>,
 }
 
 /// Retries limited to a share of active requests.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(ir_struct!)]
 pub struct RetryBudget {
     /// The share, in percent.
-    #[serde(default)]
     pub percent: f64,
     /// Retries always allowed.
-    #[serde(default)]
     pub min_retry_concurrency: u32,
 }

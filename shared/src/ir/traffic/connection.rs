@@ -4,12 +4,10 @@ use crate::api::backend::dns::DnsLookupFamily;
 use crate::api::backend::proxy_protocol::ProxyProtocolVersion;
 use crate::api::duration::Duration;
 use crate::ir::form::absence::empty_as_none;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// Buffers of upstream connections.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct BackendConnection {
     /// Read and write buffer, in bytes.
     pub buffer_limit: Option<u32>,
@@ -18,8 +16,7 @@ pub struct BackendConnection {
 }
 
 /// Opens connections before they are needed.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct Preconnect {
     /// For each endpoint, in percent of those in use.
     pub per_endpoint_percent: Option<u32>,
@@ -37,8 +34,7 @@ pub struct ProxyProtocol {
 }
 
 /// DNS settings for upstreams.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct Dns {
     /// The refresh interval.
     pub dns_refresh_rate: Option<Duration>,
@@ -47,6 +43,6 @@ pub struct Dns {
     /// Which IP families are looked up.
     pub lookup_family: Option<DnsLookupFamily>,
     /// A name that distinguishes this configuration from others.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub name: String,
 }

@@ -3,8 +3,7 @@
 use crate::api::duration::Duration;
 
 /// Injected delays and aborts.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct FaultInjection {
     /// Delayed requests.
     pub delay: Option<FaultInjectionDelay>,
@@ -13,8 +12,7 @@ pub struct FaultInjection {
 }
 
 /// Delayed requests.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct FaultInjectionDelay {
     /// The delay.
     pub fixed_delay: Option<Duration>,
@@ -23,8 +21,7 @@ pub struct FaultInjectionDelay {
 }
 
 /// Aborted requests. One status is set.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct FaultInjectionAbort {
     /// With this HTTP status.
     pub http_status: Option<i32>,

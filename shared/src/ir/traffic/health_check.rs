@@ -3,12 +3,9 @@
 use crate::api::duration::Duration;
 use crate::ir::form::absence::is_default;
 use crate::ir::form::bytes::Bytes;
-use serde::Deserialize;
-use serde::Serialize;
 
 /// Upstream health checks.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct HealthCheck {
     /// Active health checks.
     pub active: Option<ActiveHealthCheck>,
@@ -19,8 +16,7 @@ pub struct HealthCheck {
 }
 
 /// Ejects endpoints based on their responses.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct OutlierDetection {
     /// Time between sweeps.
     pub interval: Option<Duration>,
@@ -44,25 +40,20 @@ pub struct OutlierDetection {
 }
 
 /// An active health check. One kind of check is set.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ActiveHealthCheck {
     /// Timeout of each check.
-    #[serde(default)]
     #[serde_with(skip_apply)]
     pub timeout: Option<Duration>,
     /// Time between checks.
-    #[serde(default)]
     #[serde_with(skip_apply)]
     pub interval: Option<Duration>,
     /// Random delay before the first check.
     pub initial_jitter: Option<Duration>,
     /// Failures in a row until unhealthy.
-    #[serde(default)]
     #[serde_with(skip_apply)]
     pub unhealthy_threshold: Option<u32>,
     /// Successes in a row until healthy.
-    #[serde(default)]
     #[serde_with(skip_apply)]
     pub healthy_threshold: Option<u32>,
     /// By an HTTP request.
@@ -78,37 +69,31 @@ pub struct ActiveHealthCheck {
 }
 
 /// Where health check events are written.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ProxyHealthCheckLog {
     /// Files.
     pub file_sinks: Vec<FileEnvoyProxyHealthCheckLog>,
     /// Whether every failure is written, not only changes.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub always_log_health_check_failures: bool,
     /// Whether every success is written, not only changes.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub always_log_health_check_success: bool,
 }
 
 /// A file for health check events.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(ir_struct!)]
 pub struct FileEnvoyProxyHealthCheckLog {
     /// Its path inside the proxy.
-    #[serde(default)]
     pub path: String,
 }
 
 /// An HTTP health check.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct HttpHealthChecker {
     /// The Host header.
-    #[serde(default)]
     pub host: String,
     /// The path.
-    #[serde(default)]
     pub path: String,
     /// The method; GET when not set.
     pub method: Option<String>,
@@ -123,16 +108,14 @@ pub struct HttpHealthChecker {
 }
 
 /// A gRPC health check.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct GrpcHealthChecker {
     /// The service to check.
     pub service: Option<String>,
 }
 
 /// A TCP health check.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct TcpHealthChecker {
     /// What to send.
     pub send: Option<HealthCheckPayload>,
@@ -141,21 +124,19 @@ pub struct TcpHealthChecker {
 }
 
 /// Overrides the endpoint's own port for health checks.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(ir_struct!)]
 pub struct HealthCheckOverrides {
     /// The port to check.
-    #[serde(default, skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default")]
     pub port: u32,
 }
 
 /// Bytes of a health check. One form is set.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct HealthCheckPayload {
     /// As text.
     pub text: Option<String>,
     /// As bytes.
-    #[serde(default, skip_serializing_if = "Bytes::is_empty")]
+    #[serde(skip_serializing_if = "Bytes::is_empty")]
     pub binary: Bytes,
 }

@@ -1,16 +1,12 @@
 //! Load balancing.
 
-use crate::api::backend::load_balancer::Cookie;
-use crate::api::backend::load_balancer::Header;
-use crate::api::backend::load_balancer::QueryParam;
+use crate::api::backend::load_balancer::{Cookie, Header, QueryParam};
 use crate::api::duration::Duration;
 use crate::ir::form::absence::null_as_default;
-use serde::Deserialize;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A load balancing policy. One algorithm is set.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct LoadBalancer {
     /// Round robin.
     pub round_robin: Option<RoundRobin>,
@@ -31,24 +27,21 @@ pub struct LoadBalancer {
 }
 
 /// Round robin load balancing.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct RoundRobin {
     /// Slow start for new endpoints.
     pub slow_start: Option<SlowStart>,
 }
 
 /// The endpoint with the fewest active requests.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct LeastRequest {
     /// Slow start for new endpoints.
     pub slow_start: Option<SlowStart>,
 }
 
 /// Endpoints weighted by the load they report.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct BackendUtilization {
     /// How long an endpoint must report before it is weighted.
     pub blackout_period: Option<Duration>,
@@ -69,8 +62,7 @@ pub struct BackendUtilization {
 }
 
 /// Load reports fetched separately from responses.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct OutOfBandReporting {
     /// How often.
     pub reporting_period: Option<Duration>,
@@ -81,8 +73,7 @@ pub struct OutOfBandReporting {
 }
 
 /// What is hashed to choose an endpoint. One source is set.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ConsistentHash {
     /// The client's address.
     #[serde(rename = "sourceIP")]
@@ -107,8 +98,7 @@ pub struct SlowStart {
 }
 
 /// Prefer endpoints in the proxy's zone.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct PreferLocalZone {
     /// Stay in the zone even if that distributes load unevenly.
     pub force: Option<ForceLocalZone>,
@@ -119,22 +109,18 @@ pub struct PreferLocalZone {
 }
 
 /// Stay in the proxy's zone.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ForceLocalZone {
     /// Only with at least this many endpoints there.
     pub min_endpoints_in_zone_threshold: Option<u32>,
 }
 
 /// A zone's share of the traffic.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(ir_struct!)]
 pub struct WeightedZoneConfig {
     /// The zone.
-    #[serde(default)]
     pub zone: String,
     /// Its share.
-    #[serde(default)]
     pub weight: u32,
 }
 
@@ -148,8 +134,7 @@ pub struct EndpointOverride {
 }
 
 /// Where an endpoint's address is looked for.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct EndpointOverrideExtractFrom {
     /// In this header.
     pub header: Option<String>,

@@ -22,9 +22,7 @@ use admission_control::AdmissionControl;
 use bandwidth_limit::BandwidthLimit;
 use circuit_breaker::CircuitBreaker;
 use compression::Compression;
-use connection::BackendConnection;
-use connection::Dns;
-use connection::ProxyProtocol;
+use connection::{BackendConnection, Dns, ProxyProtocol};
 use fault_injection::FaultInjection;
 use health_check::HealthCheck;
 use load_balancer::LoadBalancer;
@@ -37,8 +35,7 @@ use timeout::Timeout;
 use upgrade::HttpUpgradeConfig;
 
 /// The traffic settings that apply to a cluster.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ClusterTrafficFeatures {
     /// The load balancing policy.
     pub load_balancer: Option<LoadBalancer>,
@@ -63,8 +60,7 @@ pub struct ClusterTrafficFeatures {
 }
 
 /// All traffic policy settings.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct TrafficFeatures {
     /// The settings that apply to the cluster.
     #[serde(flatten)]

@@ -1,19 +1,12 @@
 //! Rate limits.
 
-use crate::api::backend_traffic_policy::rate_limit::RateLimitUnit;
-use crate::api::backend_traffic_policy::rate_limit::XRateLimitHeadersOption;
-use crate::ir::form::absence::empty_as_none;
-use crate::ir::form::absence::null_as_default;
+use crate::api::backend_traffic_policy::rate_limit::{RateLimitUnit, XRateLimitHeadersOption};
+use crate::ir::form::absence::{empty_as_none, null_as_default};
 use crate::ir::route::string_match::StringMatch;
-use serde::Deserialize;
-use serde::Serialize;
-use std::net::IpAddr;
-use std::net::Ipv4Addr;
-use std::net::Ipv6Addr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// Global and local rate limits.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct RateLimit {
     /// Counted by a rate limit service.
     pub global: Option<GlobalRateLimit>,
@@ -22,19 +15,16 @@ pub struct RateLimit {
 }
 
 /// Limits counted by a rate limit service.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct GlobalRateLimit {
     /// The limits.
     pub rules: Vec<RateLimitRule>,
 }
 
 /// Limits counted by each proxy.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct LocalRateLimit {
     /// The limit of requests no rule matches.
-    #[serde(default)]
     pub default: RateLimitValue,
     /// The limits.
     pub rules: Vec<RateLimitRule>,
@@ -43,11 +33,10 @@ pub struct LocalRateLimit {
 }
 
 /// Which requests are counted together, and their limit.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct RateLimitRule {
     /// Requests with these headers.
-    #[serde(default, deserialize_with = "null_as_default")]
+    #[serde(deserialize_with = "null_as_default")]
     #[serde_with(skip_apply)]
     pub header_matches: Vec<StringMatch>,
     /// Requests to this path.
@@ -59,7 +48,6 @@ pub struct RateLimitRule {
     /// Requests with these parameters.
     pub query_param_matches: Vec<QueryParamMatch>,
     /// The limit.
-    #[serde(default)]
     pub limit: RateLimitValue,
     /// What a request costs.
     pub request_cost: Option<RateLimitCost>,
@@ -72,13 +60,12 @@ pub struct RateLimitRule {
     /// Whether `x-ratelimit-*` headers are sent.
     pub x_rate_limit_option: Option<XRateLimitHeadersOption>,
     /// `namespace/policy/rule/index`.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub name: String,
 }
 
 /// What a request or response costs. One form is set.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct RateLimitCost {
     /// A fixed cost.
     pub number: Option<u64>,
@@ -87,29 +74,23 @@ pub struct RateLimitCost {
 }
 
 /// A range of client addresses.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(ir_struct!)]
 pub struct CidrMatch {
     /// The range.
-    #[serde(default)]
     pub cidr: String,
     /// Its prefix length.
-    #[serde(default)]
     pub mask_len: u32,
     /// Whether it is IPv6.
-    #[serde(rename = "isIPv6", default)]
+    #[serde(rename = "isIPv6")]
     pub is_ipv6: bool,
     /// Whether each address is counted separately.
-    #[serde(default)]
     pub distinct: bool,
     /// Whether the match is inverted.
-    #[serde(default)]
     pub invert: bool,
 }
 
 /// How a query parameter is compared.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(ir_struct!)]
 pub struct QueryParamMatch {
     /// The comparison; its name is the parameter's.
     #[serde(flatten)]
@@ -117,11 +98,9 @@ pub struct QueryParamMatch {
 }
 
 /// A number of requests per unit of time.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct RateLimitValue {
     /// The number of requests.
-    #[serde(default)]
     pub requests: u32,
     /// The unit of time; `None` in a default limit that isn't configured.
     #[serde(deserialize_with = "empty_as_none")]
@@ -131,14 +110,11 @@ pub struct RateLimitValue {
 }
 
 /// The location of a limit in a request's metadata.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(ir_struct!)]
 pub struct RateLimitValueMetadata {
     /// The namespace.
-    #[serde(default)]
     pub namespace: String,
     /// The key.
-    #[serde(default)]
     pub key: String,
 }
 

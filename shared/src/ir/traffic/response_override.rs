@@ -5,29 +5,22 @@ use crate::ir::form::absence::empty_as_none;
 use crate::ir::route::custom_response::CustomResponse;
 use crate::ir::route::redirect::Redirect;
 use crate::ir::route::string_match::StringMatch;
-use serde::Deserialize;
-use serde::Serialize;
 
 /// Upstream responses to replace.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ResponseOverride {
     /// Unique name, used in the filter name.
-    #[serde(default)]
     pub name: String,
     /// Rules; the first that matches wins.
     pub rules: Vec<ResponseOverrideRule>,
 }
 
 /// One kind of response to replace.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ResponseOverrideRule {
     /// Unique name.
-    #[serde(default)]
     pub name: String,
     /// The responses to replace.
-    #[serde(default)]
     pub r#match: CustomResponseMatch,
     /// The response to send instead.
     pub response: Option<CustomResponse>,
@@ -39,8 +32,7 @@ pub struct ResponseOverrideRule {
 }
 
 /// What responses to replace.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct CustomResponseMatch {
     /// With one of these statuses.
     pub status_codes: Vec<StatusCodeMatch>,
@@ -49,8 +41,7 @@ pub struct CustomResponseMatch {
 }
 
 /// A status or a range of them.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct StatusCodeMatch {
     /// This one.
     pub value: Option<u16>,
@@ -59,13 +50,10 @@ pub struct StatusCodeMatch {
 }
 
 /// A range of statuses.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(ir_struct!)]
 pub struct StatusCodeRange {
     /// The first.
-    #[serde(default)]
     pub start: u16,
     /// The last, included.
-    #[serde(default)]
     pub end: u16,
 }

@@ -4,8 +4,7 @@ use crate::api::backend::retry::TriggerEnum;
 use crate::api::duration::Duration;
 
 /// A retry policy.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct Retry {
     /// The maximum number of retries.
     pub num_retries: Option<u32>,
@@ -18,8 +17,7 @@ pub struct Retry {
 }
 
 /// The conditions that trigger a retry.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct RetryOn {
     /// Kinds of failure.
     pub triggers: Vec<TriggerEnum>,
@@ -28,8 +26,7 @@ pub struct RetryOn {
 }
 
 /// Timeout and backoff of each attempt.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct PerRetryPolicy {
     /// The timeout of one attempt.
     pub timeout: Option<Duration>,
@@ -39,8 +36,7 @@ pub struct PerRetryPolicy {
 }
 
 /// Exponential backoff.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct BackOffPolicy {
     /// The first wait.
     pub base_interval: Option<Duration>,

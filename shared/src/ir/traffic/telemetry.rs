@@ -2,12 +2,10 @@
 
 use crate::api::envoy_proxy::tracing::TracingSpanName;
 use crate::api::gateway_api::fraction::Fraction;
-use crate::ir::form::map_entry::CustomTagMapEntry;
-use crate::ir::form::map_entry::MapEntry;
+use crate::ir::form::map_entry::{CustomTagMapEntry, MapEntry};
 
 /// Tracing and statistics of a route.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct BackendTelemetry {
     /// Its tracing.
     pub tracing: Option<BackendTracing>,
@@ -16,8 +14,7 @@ pub struct BackendTelemetry {
 }
 
 /// Tracing of a route, instead of the listener's.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct BackendTracing {
     /// How many requests are traced.
     pub sampling_fraction: Option<Fraction>,
@@ -34,8 +31,7 @@ pub struct BackendTracing {
 }
 
 /// Statistics of a route.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct BackendMetrics {
     /// The name used in the route's statistics.
     pub route_stat_name: Option<String>,

@@ -3,8 +3,7 @@
 use crate::api::duration::Duration;
 
 /// Upstream timeouts.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct Timeout {
     /// Of connections.
     pub tcp: Option<TcpTimeout>,
@@ -13,16 +12,14 @@ pub struct Timeout {
 }
 
 /// Timeouts of an upstream connection.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct TcpTimeout {
     /// How long connecting may take.
     pub connect_timeout: Option<Duration>,
 }
 
 /// The timeouts that are set on a cluster.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ClusterTimeout {
     /// Of connections.
     pub tcp: Option<TcpTimeout>,
@@ -31,8 +28,7 @@ pub struct ClusterTimeout {
 }
 
 /// The HTTP timeouts that are set on a cluster.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct ClusterHttpTimeout {
     /// How long a connection may be without requests.
     pub connection_idle_timeout: Option<Duration>,
@@ -43,8 +39,7 @@ pub struct ClusterHttpTimeout {
 }
 
 /// All upstream HTTP timeouts.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(ir_struct!)]
 pub struct HttpTimeout {
     /// The timeouts that are set on the cluster.
     #[serde(flatten)]

@@ -1,7 +1,8 @@
 //! Circuit breakers.
 
 use crate::ir::traffic::circuit_breaker::{CircuitBreaker, RetryBudget};
-use crate::xds::message::pb::cluster::{CircuitBreakers, circuit_breakers::Thresholds, circuit_breakers::thresholds};
+use crate::xds::message::pb::cluster::CircuitBreakers;
+use crate::xds::message::pb::cluster::circuit_breakers::{Thresholds, thresholds};
 use crate::xds::message::values::{percent, uint32};
 
 /// The default limit on parallel retries. It equals the limit on requests, since restarting pods cause bursts of

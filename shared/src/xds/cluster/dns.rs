@@ -10,9 +10,8 @@ use crate::xds::message::pb::cluster::cluster::{ClusterDiscoveryType, CustomClus
 use crate::xds::message::pb::cncf::core::v3::CidrRange;
 use crate::xds::message::pb::extensions::clusters::common::dns::v3::DnsLookupFamily as CommonDnsLookupFamily;
 use crate::xds::message::pb::extensions::clusters::dns::v3::DnsCluster;
-use crate::xds::message::pb::extensions::clusters::dynamic_forward_proxy::v3::{
-    ClusterConfig, cluster_config::ClusterImplementationSpecifier,
-};
+use crate::xds::message::pb::extensions::clusters::dynamic_forward_proxy::v3::ClusterConfig;
+use crate::xds::message::pb::extensions::clusters::dynamic_forward_proxy::v3::cluster_config::ClusterImplementationSpecifier;
 use crate::xds::message::pb::extensions::common::dynamic_forward_proxy::v3::DnsCacheConfig;
 use crate::xds::message::pb::matcher::AddressMatcher;
 use crate::xds::message::values::{duration, uint32};

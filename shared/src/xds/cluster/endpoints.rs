@@ -8,10 +8,11 @@ use crate::ir::traffic::load_balancer::{LoadBalancer, WeightedZoneConfig};
 use crate::xds::message::address::{pipe, socket};
 use crate::xds::message::encode::{encode, put_field};
 use crate::xds::message::metadata::{Holder, with_metadata};
-use crate::xds::message::pb::core::{self, HealthStatus, socket_address::Protocol};
-use crate::xds::message::pb::endpoint::{
-    Endpoint, LbEndpoint, LocalityLbEndpoints, endpoint::HealthCheckConfig, lb_endpoint::HostIdentifier,
-};
+use crate::xds::message::pb::core::socket_address::Protocol;
+use crate::xds::message::pb::core::{self, HealthStatus};
+use crate::xds::message::pb::endpoint::endpoint::HealthCheckConfig;
+use crate::xds::message::pb::endpoint::lb_endpoint::HostIdentifier;
+use crate::xds::message::pb::endpoint::{Endpoint, LbEndpoint, LocalityLbEndpoints};
 use crate::xds::message::values::{structure, text, uint32};
 use crate::xds::problem::Invalid;
 

@@ -10,17 +10,19 @@ use crate::ir::traffic::load_balancer::{
     BackendUtilization, EndpointOverride, LoadBalancer, PreferLocalZone, SlowStart,
 };
 use crate::xds::message::encode::pack;
-use crate::xds::message::pb::cluster::{LoadBalancingPolicy, load_balancing_policy::Policy};
+use crate::xds::message::pb::cluster::LoadBalancingPolicy;
+use crate::xds::message::pb::cluster::load_balancing_policy::Policy;
 use crate::xds::message::pb::core::TypedExtensionConfig;
 use crate::xds::message::pb::lb::client_side_weighted_round_robin::v3::ClientSideWeightedRoundRobin;
 use crate::xds::message::pb::lb::cluster_provided::v3::ClusterProvided;
+use crate::xds::message::pb::lb::common::v3::locality_lb_config::LocalityConfigSpecifier;
 use crate::xds::message::pb::lb::common::v3::{
     LocalityLbConfig, OrcaOobReportingConfig, SlowStartConfig, locality_lb_config,
-    locality_lb_config::LocalityConfigSpecifier,
 };
 use crate::xds::message::pb::lb::least_request::v3::LeastRequest;
 use crate::xds::message::pb::lb::maglev::v3::Maglev;
-use crate::xds::message::pb::lb::override_host::v3::{OverrideHost, override_host::OverrideHostSource};
+use crate::xds::message::pb::lb::override_host::v3::OverrideHost;
+use crate::xds::message::pb::lb::override_host::v3::override_host::OverrideHostSource;
 use crate::xds::message::pb::lb::random::v3::Random;
 use crate::xds::message::pb::lb::round_robin::v3::RoundRobin;
 use crate::xds::message::pb::lb::wrr_locality::v3::WrrLocality;

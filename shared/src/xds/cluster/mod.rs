@@ -20,10 +20,8 @@ use super::http_filters::admission_control;
 use super::message::config_source::ads_with_default_wait;
 use super::message::encode::{encode, insert_field, pack};
 use super::message::metadata::{Holder, with_metadata};
-use super::message::pb::cluster::{
-    Cluster, TrackClusterStats, UpstreamConnectionOptions, cluster,
-    cluster::{ClusterDiscoveryType, TransportSocketMatch},
-};
+use super::message::pb::cluster::cluster::{ClusterDiscoveryType, TransportSocketMatch};
+use super::message::pb::cluster::{Cluster, TrackClusterStats, UpstreamConnectionOptions, cluster};
 use super::message::pb::core::{TcpKeepalive as EnvoyKeepalive, TransportSocket};
 use super::message::pb::extensions::filters::http::upstream_codec::v3::UpstreamCodec;
 use super::message::pb::hcm::{HttpFilter, http_filter};
@@ -32,10 +30,8 @@ use super::message::values::{duration, percent, seconds, structure, text, uint32
 use super::problem::Invalid;
 use super::table::ResourceType;
 use super::table::resources::Resources;
-use super::tls::{
-    sds, secrets,
-    upstream::{placeholder_socket, upstream_socket},
-};
+use super::tls::upstream::{placeholder_socket, upstream_socket};
+use super::tls::{sds, secrets};
 use crate::ir::destination::{AppProtocol, DestinationSetting};
 use crate::ir::listener::client_connection::TcpKeepalive;
 use crate::ir::telemetry::metrics::Metrics;

@@ -9,10 +9,9 @@ use crate::xds::message::pb::core::{
     UpstreamHttpProtocolOptions, http1_protocol_options,
 };
 use crate::xds::message::pb::extensions::http::header_formatters::preserve_case::v3::PreserveCaseFormatterConfig;
-use crate::xds::message::pb::extensions::upstreams::http::v3::{
-    HttpProtocolOptions, http_protocol_options,
-    http_protocol_options::{UpstreamProtocolOptions, explicit_http_config::ProtocolConfig},
-};
+use crate::xds::message::pb::extensions::upstreams::http::v3::http_protocol_options::UpstreamProtocolOptions;
+use crate::xds::message::pb::extensions::upstreams::http::v3::http_protocol_options::explicit_http_config::ProtocolConfig;
+use crate::xds::message::pb::extensions::upstreams::http::v3::{HttpProtocolOptions, http_protocol_options};
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::wkt;
 use crate::xds::message::string_match::string_matcher;

@@ -5,9 +5,8 @@ use crate::ir::traffic::bandwidth_limit::{BandwidthLimit, BandwidthLimitConfig};
 use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
-use crate::xds::message::pb::extensions::filters::http::bandwidth_limit::v3::{
-    BandwidthLimit as EnvoyBandwidthLimit, bandwidth_limit::EnableMode,
-};
+use crate::xds::message::pb::extensions::filters::http::bandwidth_limit::v3::BandwidthLimit as EnvoyBandwidthLimit;
+use crate::xds::message::pb::extensions::filters::http::bandwidth_limit::v3::bandwidth_limit::EnableMode;
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::route::Route;
 use crate::xds::message::pb::wkt;

@@ -6,13 +6,15 @@ use crate::ir::traffic::compression::Compression;
 use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
-use crate::xds::message::pb::extensions::compression::{
-    brotli::compressor::v3::Brotli, gzip::compressor::v3::Gzip, zstd::compressor::v3::Zstd,
+use crate::xds::message::pb::extensions::compression::brotli::compressor::v3::Brotli;
+use crate::xds::message::pb::extensions::compression::gzip::compressor::v3::Gzip;
+use crate::xds::message::pb::extensions::compression::zstd::compressor::v3::Zstd;
+use crate::xds::message::pb::extensions::filters::http::compressor::v3::compressor::{
+    CommonDirectionConfig, ResponseDirectionConfig,
 };
+use crate::xds::message::pb::extensions::filters::http::compressor::v3::compressor_per_route::Override;
 use crate::xds::message::pb::extensions::filters::http::compressor::v3::{
     Compressor, CompressorOverrides, CompressorPerRoute, ResponseDirectionOverrides,
-    compressor::{CommonDirectionConfig, ResponseDirectionConfig},
-    compressor_per_route::Override,
 };
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::route::Route;

@@ -8,8 +8,9 @@ use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::cncf::core::v3::TypedExtensionConfig;
+use crate::xds::message::pb::cncf::r#type::matcher::v3::matcher::matcher_list;
 use crate::xds::message::pb::cncf::r#type::matcher::v3::{
-    Matcher, RegexMatcher, StringMatcher, matcher, matcher::matcher_list, regex_matcher, string_matcher,
+    Matcher, RegexMatcher, StringMatcher, matcher, regex_matcher, string_matcher,
 };
 use crate::xds::message::pb::extensions::filters::http::rbac::v3::{Rbac, RbacPerRoute};
 use crate::xds::message::pb::hcm::HttpFilter;

@@ -5,8 +5,10 @@ use crate::ir::traffic::fault_injection::{FaultInjection, FaultInjectionAbort, F
 use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
-use crate::xds::message::pb::extensions::filters::common::fault::v3::{FaultDelay, fault_delay::FaultDelaySecifier};
-use crate::xds::message::pb::extensions::filters::http::fault::v3::{FaultAbort, HttpFault, fault_abort::ErrorType};
+use crate::xds::message::pb::extensions::filters::common::fault::v3::FaultDelay;
+use crate::xds::message::pb::extensions::filters::common::fault::v3::fault_delay::FaultDelaySecifier;
+use crate::xds::message::pb::extensions::filters::http::fault::v3::fault_abort::ErrorType;
+use crate::xds::message::pb::extensions::filters::http::fault::v3::{FaultAbort, HttpFault};
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::route::Route;
 use crate::xds::message::values::{duration, millionths};

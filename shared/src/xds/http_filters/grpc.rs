@@ -3,9 +3,8 @@
 use crate::ir::listener::client_settings::GrpcSettings;
 use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
-use crate::xds::message::pb::extensions::filters::http::grpc_stats::v3::{
-    FilterConfig, filter_config::PerMethodStatSpecifier,
-};
+use crate::xds::message::pb::extensions::filters::http::grpc_stats::v3::FilterConfig;
+use crate::xds::message::pb::extensions::filters::http::grpc_stats::v3::filter_config::PerMethodStatSpecifier;
 use crate::xds::message::pb::extensions::filters::http::grpc_web::v3::GrpcWeb;
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::values::boolean;

@@ -7,9 +7,8 @@ use crate::ir::traffic::request_buffer::RequestBuffer;
 use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
-use crate::xds::message::pb::extensions::filters::http::buffer::v3::{
-    Buffer, BufferPerRoute, buffer_per_route::Override,
-};
+use crate::xds::message::pb::extensions::filters::http::buffer::v3::buffer_per_route::Override;
+use crate::xds::message::pb::extensions::filters::http::buffer::v3::{Buffer, BufferPerRoute};
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::route::Route;
 use crate::xds::message::values::uint32;

@@ -13,26 +13,23 @@ use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::cel::{CelMatcher, HttpAttributesCelMatchInput};
 use crate::xds::message::encode::pack;
+use crate::xds::message::pb::cel::constant::ConstantKind;
 use crate::xds::message::pb::cel::expr::{Call, ExprKind, Ident, Select};
-use crate::xds::message::pb::cel::{Constant, Expr, ParsedExpr, constant::ConstantKind};
+use crate::xds::message::pb::cel::{Constant, Expr, ParsedExpr};
+use crate::xds::message::pb::cncf::r#type::matcher::v3::matcher::OnMatch;
+use crate::xds::message::pb::cncf::r#type::matcher::v3::matcher::matcher_list::{FieldMatcher, Predicate, predicate};
+use crate::xds::message::pb::cncf::r#type::matcher::v3::string_matcher::MatchPattern;
 use crate::xds::message::pb::cncf::r#type::matcher::v3::{
-    Matcher, RegexMatcher, StringMatcher, matcher,
-    matcher::OnMatch,
-    matcher::matcher_list::predicate,
-    matcher::matcher_list::{FieldMatcher, Predicate},
-    regex_matcher,
-    string_matcher::MatchPattern,
+    Matcher, RegexMatcher, StringMatcher, matcher, regex_matcher,
 };
 use crate::xds::message::pb::cncf::r#type::v3::CelExpression;
-use crate::xds::message::pb::core::{
-    HeaderValue, HeaderValueOption, SubstitutionFormatString, header_value_option::HeaderAppendAction,
-    substitution_format_string::Format,
-};
+use crate::xds::message::pb::core::header_value_option::HeaderAppendAction;
+use crate::xds::message::pb::core::substitution_format_string::Format;
+use crate::xds::message::pb::core::{HeaderValue, HeaderValueOption, SubstitutionFormatString};
 use crate::xds::message::pb::extensions::filters::http::custom_response::v3::CustomResponse as Filter;
-use crate::xds::message::pb::extensions::http::custom_response::{
-    local_response_policy::v3::LocalResponsePolicy,
-    redirect_policy::v3::{RedirectPolicy, redirect_policy::RedirectActionSpecifier},
-};
+use crate::xds::message::pb::extensions::http::custom_response::local_response_policy::v3::LocalResponsePolicy;
+use crate::xds::message::pb::extensions::http::custom_response::redirect_policy::v3::RedirectPolicy;
+use crate::xds::message::pb::extensions::http::custom_response::redirect_policy::v3::redirect_policy::RedirectActionSpecifier;
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::matcher::{
     HttpResponseHeaderMatchInput, HttpResponseLocalReplyMatchInput, HttpResponseStatusCodeMatchInput,

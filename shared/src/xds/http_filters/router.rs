@@ -3,7 +3,8 @@
 use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::pb::accesslog::AccessLog;
-use crate::xds::message::pb::extensions::filters::http::router::v3::{Router, router::UpstreamAccessLogOptions};
+use crate::xds::message::pb::extensions::filters::http::router::v3::Router;
+use crate::xds::message::pb::extensions::filters::http::router::v3::router::UpstreamAccessLogOptions;
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::problem::Invalid;
 use crate::xds::telemetry::access_log::{Place, access_logs};

@@ -7,8 +7,9 @@ use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::TypedExtensionConfig;
+use crate::xds::message::pb::extensions::filters::http::stateful_session::v3::stateful_session_per_route::Override;
 use crate::xds::message::pb::extensions::filters::http::stateful_session::v3::{
-    StatefulSession, StatefulSessionPerRoute, stateful_session_per_route::Override,
+    StatefulSession, StatefulSessionPerRoute,
 };
 use crate::xds::message::pb::extensions::http::stateful_session::cookie::v3::CookieBasedSessionState;
 use crate::xds::message::pb::extensions::http::stateful_session::header::v3::HeaderBasedSessionState;

@@ -18,10 +18,10 @@ use crate::xds::message::pb::core::{
     Http3ProtocolOptions, HttpProtocolOptions, SchemeHeaderTransformation, http_protocol_options,
 };
 use crate::xds::message::pb::extensions::request_id::uuid::v3::UuidRequestIdConfig;
-use crate::xds::message::pb::hcm::{
-    HttpConnectionManager, Rds, RequestIdExtension, http_connection_manager,
-    http_connection_manager::{CodecType, ForwardClientCertDetails, SetCurrentClientCertDetails},
+use crate::xds::message::pb::hcm::http_connection_manager::{
+    CodecType, ForwardClientCertDetails, SetCurrentClientCertDetails,
 };
+use crate::xds::message::pb::hcm::{HttpConnectionManager, Rds, RequestIdExtension, http_connection_manager};
 use crate::xds::message::values::{boolean, duration, uint32};
 use crate::xds::options::Options;
 use crate::xds::problem::Invalid;

@@ -13,7 +13,8 @@ pub(super) mod udp;
 
 use super::message::address::socket;
 use super::message::encode::pack;
-use super::message::pb::core::{Address, SocketOption, UdpSocketConfig, socket_address::Protocol, socket_option};
+use super::message::pb::core::socket_address::Protocol;
+use super::message::pb::core::{Address, SocketOption, UdpSocketConfig, socket_option};
 use super::message::pb::extensions::filters::listener::tls_inspector::v3::TlsInspector;
 use super::message::pb::listener::{
     FilterChain, FilterChainMatch, Listener, ListenerFilter, QuicProtocolOptions, UdpListenerConfig, listener,
@@ -105,7 +106,8 @@ pub(super) fn listener_address(core: &CoreListenerDetails, protocol: Protocol) -
 
 /// The port a listener is on, for names.
 pub(super) fn port_of(listener: &Listener) -> u32 {
-    use super::message::pb::core::{address, socket_address::PortSpecifier};
+    use super::message::pb::core::address;
+    use super::message::pb::core::socket_address::PortSpecifier;
     let Some(address::Address::SocketAddress(socket)) =
         listener.address.as_ref().and_then(|address| address.address.as_ref())
     else {

@@ -6,7 +6,8 @@ use crate::ir::listener::ReadyListener;
 use crate::xds::http_filters::{health_check, router};
 use crate::xds::message::address::socket;
 use crate::xds::message::pb::core::socket_address::Protocol;
-use crate::xds::message::pb::hcm::{HttpConnectionManager, http_connection_manager::RouteSpecifier};
+use crate::xds::message::pb::hcm::HttpConnectionManager;
+use crate::xds::message::pb::hcm::http_connection_manager::RouteSpecifier;
 use crate::xds::message::pb::listener::{FilterChain, Listener};
 use crate::xds::message::pb::route::{
     DirectResponseAction, Route, RouteConfiguration, RouteMatch, VirtualHost, route, route_match,

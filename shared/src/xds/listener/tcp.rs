@@ -23,7 +23,8 @@ use crate::xds::message::pb::extensions::filters::network::sni_dynamic_forward_p
 };
 use crate::xds::message::pb::extensions::filters::network::tcp_proxy::v3::{TcpProxy, tcp_proxy};
 use crate::xds::message::pb::listener::{Filter, FilterChain, Listener};
-use crate::xds::message::pb::matcher::{StringMatcher, string_matcher::MatchPattern};
+use crate::xds::message::pb::matcher::StringMatcher;
+use crate::xds::message::pb::matcher::string_matcher::MatchPattern;
 use crate::xds::message::pb::rbac::{Permission, Policy, Principal, Rbac as Rules, permission, principal, rbac};
 use crate::xds::message::pb::types::{HashPolicy, hash_policy};
 use crate::xds::message::string_match::own_regex;

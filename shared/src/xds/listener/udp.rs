@@ -3,10 +3,9 @@
 use super::tcp::TcpContext;
 use super::{listener_address, listener_name};
 use crate::ir::listener::udp::{UdpListener, UdpRoute};
-use crate::xds::cluster::add_cluster;
 use crate::xds::cluster::destination::{needs_own_cluster, single_cluster_name};
-use crate::xds::cluster::empty;
 use crate::xds::cluster::source::{ClusterSource, Traffic};
+use crate::xds::cluster::{add_cluster, empty};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::cncf::core::v3::TypedExtensionConfig;
 use crate::xds::message::pb::cncf::r#type::matcher::v3::{Matcher, matcher};

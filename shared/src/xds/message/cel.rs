@@ -8,7 +8,8 @@ use cel::parser::pratt_parser::{Lexer, TokenKind};
 use prost::{Message, Name};
 
 use super::pb::cel::constant::ConstantKind;
-use super::pb::cel::expr::create_struct::{Entry, entry::KeyKind};
+use super::pb::cel::expr::create_struct::Entry;
+use super::pb::cel::expr::create_struct::entry::KeyKind;
 use super::pb::cel::expr::{Call, CreateList, CreateStruct, ExprKind, Ident, Select};
 use super::pb::cel::{Constant, Expr as EnvoyExpr, ParsedExpr, SourceInfo};
 use super::pb::cncf::r#type::v3::CelExpression;

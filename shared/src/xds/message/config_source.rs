@@ -1,6 +1,7 @@
 //! Where Envoy gets further resources from.
 
-use super::pb::core::{AggregatedConfigSource, ApiVersion, ConfigSource, config_source::ConfigSourceSpecifier};
+use super::pb::core::config_source::ConfigSourceSpecifier;
+use super::pb::core::{AggregatedConfigSource, ApiVersion, ConfigSource};
 use super::values::seconds;
 
 /// The ADS config source, without an initial fetch timeout.

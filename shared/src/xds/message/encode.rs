@@ -207,7 +207,8 @@ mod tests {
 
     use envoy_types::pb::envoy::config::core::v3::Metadata;
     use envoy_types::pb::envoy::config::route::v3::{Route, RouteConfiguration, VirtualHost};
-    use envoy_types::pb::google::protobuf::{Struct, Value, value::Kind};
+    use envoy_types::pb::google::protobuf::value::Kind;
+    use envoy_types::pb::google::protobuf::{Struct, Value};
 
     use super::*;
 

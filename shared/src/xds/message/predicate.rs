@@ -2,10 +2,12 @@
 
 use super::encode::pack;
 use super::pb::cncf::core::v3::TypedExtensionConfig;
-use super::pb::cncf::r#type::matcher::v3::matcher::matcher_list::{
-    Predicate, predicate::MatchType, predicate::PredicateList, predicate::SinglePredicate, predicate::single_predicate,
+use super::pb::cncf::r#type::matcher::v3::StringMatcher;
+use super::pb::cncf::r#type::matcher::v3::matcher::matcher_list::Predicate;
+use super::pb::cncf::r#type::matcher::v3::matcher::matcher_list::predicate::{
+    MatchType, PredicateList, SinglePredicate, single_predicate,
 };
-use super::pb::cncf::r#type::matcher::v3::{StringMatcher, string_matcher::MatchPattern};
+use super::pb::cncf::r#type::matcher::v3::string_matcher::MatchPattern;
 use super::pb::matcher::HttpRequestHeaderMatchInput;
 use super::pb::wkt::Any;
 

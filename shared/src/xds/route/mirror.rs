@@ -1,7 +1,8 @@
 //! Request mirroring.
 
 use crate::ir::route::mirror::MirrorPolicy;
-use crate::xds::message::pb::{core::RuntimeFractionalPercent, route::route_action::RequestMirrorPolicy};
+use crate::xds::message::pb::core::RuntimeFractionalPercent;
+use crate::xds::message::pb::route::route_action::RequestMirrorPolicy;
 use crate::xds::message::values::{hundredths, millionths};
 
 /// The mirror policies of a route; mirrors of 0% are left out.

@@ -4,9 +4,8 @@
 use std::collections::BTreeSet;
 
 use crate::ir::listener::http::HttpListener;
-use crate::xds::message::pb::route::{
-    DirectResponseAction, Route, RouteMatch, VirtualHost, route, route_match::PathSpecifier,
-};
+use crate::xds::message::pb::route::route_match::PathSpecifier;
+use crate::xds::message::pb::route::{DirectResponseAction, Route, RouteMatch, VirtualHost, route};
 
 /// The name of the route that responds with 421. It can't collide: names of routes made from objects have slashes.
 const NAME: &str = "misdirected";

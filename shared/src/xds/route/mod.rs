@@ -16,9 +16,8 @@ pub(super) mod virtual_host;
 
 use super::http_filters::configure_route;
 use super::message::pb::core::{HeaderValue, HeaderValueOption};
-use super::message::pb::route::{
-    DirectResponseAction, Route, RouteAction, route, route_action, route_action::MaxStreamDuration, weighted_cluster,
-};
+use super::message::pb::route::route_action::MaxStreamDuration;
+use super::message::pb::route::{DirectResponseAction, Route, RouteAction, route, route_action, weighted_cluster};
 use super::message::values::{boolean, duration};
 use super::problem::Invalid;
 use super::telemetry::tracing::route_tracing;

@@ -5,9 +5,8 @@ use crate::ir::route::http::HttpRoute;
 use crate::ir::traffic::retry::{BackOffPolicy, PerRetryPolicy, Retry, RetryOn};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core;
-use crate::xds::message::pb::extensions::retry::{
-    host::previous_hosts::v3::PreviousHostsPredicate, priority::previous_priorities::v3::PreviousPrioritiesConfig,
-};
+use crate::xds::message::pb::extensions::retry::host::previous_hosts::v3::PreviousHostsPredicate;
+use crate::xds::message::pb::extensions::retry::priority::previous_priorities::v3::PreviousPrioritiesConfig;
 use crate::xds::message::pb::route::{RetryPolicy, retry_policy};
 use crate::xds::message::values::{duration, uint32};
 use crate::xds::problem::Invalid;

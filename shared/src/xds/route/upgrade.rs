@@ -2,7 +2,8 @@
 
 use crate::ir::traffic::TrafficFeatures;
 use crate::ir::traffic::upgrade::HttpUpgradeConfig;
-use crate::xds::message::pb::route::route_action::{UpgradeConfig, upgrade_config::ConnectConfig};
+use crate::xds::message::pb::route::route_action::UpgradeConfig;
+use crate::xds::message::pb::route::route_action::upgrade_config::ConnectConfig;
 
 /// Whether the route is for CONNECT requests.
 pub(super) fn connects(traffic: Option<&TrafficFeatures>) -> bool {

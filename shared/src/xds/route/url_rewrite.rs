@@ -6,7 +6,8 @@ use crate::ir::route::string_match::StringMatch;
 use crate::ir::route::url_rewrite::{ExtendedHttpPathModifier, HttpHostModifier, UrlRewrite};
 use crate::values::regular_expression::quoted;
 use crate::xds::message::pb::matcher::RegexMatchAndSubstitute;
-use crate::xds::message::pb::route::{RouteAction, route_action::HostRewriteSpecifier};
+use crate::xds::message::pb::route::RouteAction;
+use crate::xds::message::pb::route::route_action::HostRewriteSpecifier;
 use crate::xds::message::string_match::{own_regex, regex, substitution};
 use crate::xds::message::values::boolean;
 

@@ -5,10 +5,10 @@ use std::borrow::Cow;
 use crate::ir::listener::http::HttpListener;
 use crate::xds::message::encode::{encode, put_field};
 use crate::xds::message::metadata::{Holder, with_metadata};
-use crate::xds::message::pb::matcher::{StringMatcher, string_matcher::MatchPattern};
-use crate::xds::message::pb::route::{
-    HeaderMatcher, VirtualCluster, VirtualHost, header_matcher::HeaderMatchSpecifier,
-};
+use crate::xds::message::pb::matcher::StringMatcher;
+use crate::xds::message::pb::matcher::string_matcher::MatchPattern;
+use crate::xds::message::pb::route::header_matcher::HeaderMatchSpecifier;
+use crate::xds::message::pb::route::{HeaderMatcher, VirtualCluster, VirtualHost};
 use crate::xds::options::Options;
 
 /// Field numbers of `VirtualHost`, in wire order.

@@ -9,13 +9,15 @@ use crate::ir::traffic::TrafficFeatures;
 use crate::ir::traffic::health_check::ProxyHealthCheckLog;
 use crate::xds::cluster::source::{ClusterSource, Traffic};
 use crate::xds::message::encode::pack;
+use crate::xds::message::pb::accesslog::access_log_filter::FilterSpecifier;
 use crate::xds::message::pb::accesslog::{
-    AccessLog as EnvoyLog, AccessLogFilter, AndFilter, ExtensionFilter, ResponseFlagFilter,
+    AccessLog as EnvoyLog, AccessLogFilter, AndFilter, ExtensionFilter, ResponseFlagFilter, access_log,
+    extension_filter,
 };
-use crate::xds::message::pb::accesslog::{access_log, access_log_filter::FilterSpecifier, extension_filter};
+use crate::xds::message::pb::core::substitution_format_string::Format;
 use crate::xds::message::pb::core::{
     ApiVersion, DataSource, GrpcService, HeaderValue, SubstitutionFormatString, TypedExtensionConfig, data_source,
-    grpc_service, substitution_format_string::Format,
+    grpc_service,
 };
 use crate::xds::message::pb::extensions::access_loggers::file::v3::{FileAccessLog, file_access_log};
 use crate::xds::message::pb::extensions::access_loggers::filters::cel::v3::ExpressionFilter;

@@ -19,9 +19,8 @@ use crate::xds::message::pb::extensions::tracers::opentelemetry::samplers::v3::{
 };
 use crate::xds::message::pb::hcm::http_connection_manager::Tracing as ListenerTracing;
 use crate::xds::message::pb::route::Tracing as RouteTracing;
-use crate::xds::message::pb::trace::{
-    DatadogConfig, OpenTelemetryConfig, ZipkinConfig, tracing, zipkin_config::CollectorEndpointVersion,
-};
+use crate::xds::message::pb::trace::zipkin_config::CollectorEndpointVersion;
+use crate::xds::message::pb::trace::{DatadogConfig, OpenTelemetryConfig, ZipkinConfig, tracing};
 use crate::xds::message::pb::tracing::{CustomTag as EnvoyTag, custom_tag};
 use crate::xds::message::pb::wkt;
 use crate::xds::message::values::{boolean, extension, fraction, hundredths, percent};

@@ -7,11 +7,12 @@ use crate::ir::tls::TlsConfig;
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::{TransportSocket, transport_socket};
 use crate::xds::message::pb::extensions::transport_sockets::quic::v3::QuicDownstreamTransport;
+use crate::xds::message::pb::tls::certificate_validation_context::TrustChainVerification;
+use crate::xds::message::pb::tls::common_tls_context::ValidationContextType;
+use crate::xds::message::pb::tls::downstream_tls_context::SessionTicketKeysType;
+use crate::xds::message::pb::tls::subject_alt_name_matcher::SanType;
 use crate::xds::message::pb::tls::{
-    CertificateValidationContext, CommonTlsContext, DownstreamTlsContext, SubjectAltNameMatcher,
-    certificate_validation_context::TrustChainVerification, common_tls_context,
-    common_tls_context::ValidationContextType, downstream_tls_context::SessionTicketKeysType,
-    subject_alt_name_matcher::SanType,
+    CertificateValidationContext, CommonTlsContext, DownstreamTlsContext, SubjectAltNameMatcher, common_tls_context,
 };
 use crate::xds::message::string_match::string_matcher;
 use crate::xds::message::values::boolean;

@@ -2,7 +2,8 @@
 
 use crate::api::backend::tls::TlsVersion;
 use crate::ir::tls::TlsConfig;
-use crate::xds::message::pb::tls::{TlsParameters, tls_parameters::TlsProtocol};
+use crate::xds::message::pb::tls::TlsParameters;
+use crate::xds::message::pb::tls::tls_parameters::TlsProtocol;
 
 /// The parameters a configuration sets, if any.
 pub(in crate::xds) fn parameters(source: &TlsConfig) -> Option<TlsParameters> {

@@ -6,13 +6,11 @@ use crate::names::hash;
 use crate::xds::message::address::pipe;
 use crate::xds::message::config_source::ads;
 use crate::xds::message::pb::cluster::{Cluster, cluster};
-use crate::xds::message::pb::core::{
-    ApiConfigSource, ConfigSource, GrpcService, Http2ProtocolOptions, api_config_source::ApiType,
-    config_source::ConfigSourceSpecifier, grpc_service,
-};
-use crate::xds::message::pb::endpoint::{
-    ClusterLoadAssignment, Endpoint, LbEndpoint, LocalityLbEndpoints, lb_endpoint::HostIdentifier,
-};
+use crate::xds::message::pb::core::api_config_source::ApiType;
+use crate::xds::message::pb::core::config_source::ConfigSourceSpecifier;
+use crate::xds::message::pb::core::{ApiConfigSource, ConfigSource, GrpcService, Http2ProtocolOptions, grpc_service};
+use crate::xds::message::pb::endpoint::lb_endpoint::HostIdentifier;
+use crate::xds::message::pb::endpoint::{ClusterLoadAssignment, Endpoint, LbEndpoint, LocalityLbEndpoints};
 use crate::xds::message::pb::tls::SdsSecretConfig;
 use crate::xds::message::values::seconds;
 

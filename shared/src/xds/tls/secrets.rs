@@ -3,7 +3,8 @@
 use crate::ir::route::credential_injection::CredentialInjection;
 use crate::ir::security::oidc::Oidc;
 use crate::ir::tls::{TlsCaCertificate, TlsCertificate, TlsCrl};
-use crate::xds::message::pb::core::{DataSource, data_source::Specifier};
+use crate::xds::message::pb::core::DataSource;
+use crate::xds::message::pb::core::data_source::Specifier;
 use crate::xds::message::pb::tls::{
     CertificateValidationContext, GenericSecret, Secret, TlsCertificate as EnvoyCertificate, secret,
 };

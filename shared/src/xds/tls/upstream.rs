@@ -9,9 +9,10 @@ use crate::ir::tls::{TlsCertificate, TlsUpstreamConfig};
 use crate::xds::cluster::destination::EndpointType;
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::{DataSource, TransportSocket, data_source, transport_socket};
+use crate::xds::message::pb::tls::subject_alt_name_matcher::SanType;
 use crate::xds::message::pb::tls::{
     CertificateValidationContext, CommonTlsContext, SubjectAltNameMatcher, TlsParameters, UpstreamTlsContext,
-    common_tls_context, subject_alt_name_matcher::SanType, tls_parameters,
+    common_tls_context, tls_parameters,
 };
 use crate::xds::message::string_match::exact;
 

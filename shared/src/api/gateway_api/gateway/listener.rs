@@ -36,8 +36,7 @@ string_enum! {
 }
 
 /// Status of a listener.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ListenerStatus {
     /// Name of the listener.
     pub name: String,
@@ -50,8 +49,7 @@ pub struct ListenerStatus {
 }
 
 /// A kind of Route.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct RouteGroupKind {
     /// Group of the kind. The Gateway API group when absent.
     pub group: Option<String>,
@@ -60,16 +58,14 @@ pub struct RouteGroupKind {
 }
 
 /// Which ListenerSets may attach.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct AllowedListeners {
     /// Namespaces the ListenerSets may be in. None when absent.
     pub namespaces: Option<ListenerNamespaces>,
 }
 
 /// Which Routes may attach to a listener.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct AllowedRoutes {
     /// Namespaces the routes may be in. Only the Gateway's namespace when absent.
     pub namespaces: Option<RouteNamespaces>,
@@ -78,8 +74,7 @@ pub struct AllowedRoutes {
 }
 
 /// Namespaces ListenerSets may come from.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ListenerNamespaces {
     /// `Same` for the Gateway's namespace, `All`, `Selector` for namespaces matching `selector`, or `None` (the
     /// default).
@@ -89,8 +84,7 @@ pub struct ListenerNamespaces {
 }
 
 /// Namespaces Routes may come from.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct RouteNamespaces {
     /// `Same` for the Gateway's namespace (the default), `All`, or `Selector` for namespaces matching `selector`.
     pub from: Option<FromNamespaces>,

@@ -12,8 +12,7 @@ use crate::api::kubernetes::condition::Condition;
 use crate::api::kubernetes::metadata::{Object, ObjectKey, ObjectMeta, object};
 
 /// Additional listeners for a Gateway, defined in a separate object.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ListenerSet {
     #[serde(default)]
     pub metadata: ObjectMeta,
@@ -22,16 +21,14 @@ pub struct ListenerSet {
 }
 
 /// The `spec` of a ListenerSet.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ListenerSetSpec {
     pub parent_ref: ParentReference,
     pub listeners: Vec<Listener>,
 }
 
 /// Status of a ListenerSet.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ListenerSetStatus {
     pub conditions: Vec<Condition>,
     pub listeners: Vec<ListenerStatus>,

@@ -5,7 +5,6 @@ use crate::api::gateway_api::gateway::tls::GatewayTlsConfig;
 use crate::api::kubernetes::condition::Condition;
 use crate::api::kubernetes::metadata::{ObjectMeta, object};
 use crate::api::schema::string_enum::string_enum;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 pub mod listener;
@@ -13,8 +12,7 @@ pub mod listener_set;
 pub mod tls;
 
 /// A Gateway: a set of listeners that accept traffic.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct Gateway {
     /// Name, namespace, labels and annotations.
     #[serde(default)]
@@ -26,8 +24,7 @@ pub struct Gateway {
 }
 
 /// The `spec` of a Gateway.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct GatewaySpec {
     /// Name of the GatewayClass, which determines the Gateway's controller.
     pub gateway_class_name: String,
@@ -46,8 +43,7 @@ pub struct GatewaySpec {
 }
 
 /// A requested address.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct GatewaySpecAddress {
     /// `IPAddress` (the default) requests an address; `Hostname` only shows a name in the status. Other types are not
     /// supported.
@@ -57,8 +53,7 @@ pub struct GatewaySpecAddress {
 }
 
 /// Status of a Gateway.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct GatewayStatus {
     /// Addresses that the Gateway is reached at.
     pub addresses: Vec<GatewayStatusAddress>,
@@ -71,8 +66,7 @@ pub struct GatewayStatus {
 }
 
 /// An address a Gateway has.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct GatewayStatusAddress {
     /// Kind of the address. `IPAddress` when absent.
     pub r#type: Option<AddressType>,
@@ -81,8 +75,7 @@ pub struct GatewayStatusAddress {
 }
 
 /// Labels, annotations and parameters for the objects created for a Gateway.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct GatewayInfrastructure {
     /// Labels added to every object created for the Gateway.
     pub labels: BTreeMap<String, String>,
@@ -110,8 +103,7 @@ string_enum! {
 }
 
 /// The object in the same namespace with the parameters of a Gateway.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(api_struct!)]
 pub struct LocalParametersReference {
     /// Group of the object: `gateway.envoyproxy.io`.
     pub group: String,

@@ -1,15 +1,11 @@
 //! TLS of Gateways: certificates towards clients, client validation, the certificate towards backends.
 
-use crate::api::gateway_api::references::ObjectReference;
-use crate::api::gateway_api::references::SecretObjectReference;
+use crate::api::gateway_api::references::{ObjectReference, SecretObjectReference};
 use crate::api::schema::string_enum::string_enum;
-use serde::Deserialize;
-use serde::Serialize;
 use std::collections::BTreeMap;
 
 /// TLS of a whole Gateway, in both directions.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct GatewayTlsConfig {
     /// The client certificate that the Gateway presents to backends that request one.
     pub backend: Option<GatewayBackendTls>,
@@ -18,8 +14,7 @@ pub struct GatewayTlsConfig {
 }
 
 /// TLS of a listener.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct ListenerTlsConfig {
     /// `Terminate` (the default) terminates TLS at the listener; `Passthrough` leaves that to the backend.
     pub mode: Option<TlsModeType>,
@@ -30,16 +25,14 @@ pub struct ListenerTlsConfig {
 }
 
 /// TLS of a Gateway towards backends.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct GatewayBackendTls {
     /// Secret with the client certificate and key to present to backends.
     pub client_certificate_ref: Option<SecretObjectReference>,
 }
 
 /// TLS towards clients: a default and per-port overrides.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct FrontendTlsConfig {
     /// Settings for all ports not listed in `perPort`.
     pub default: TlsConfig,
@@ -48,16 +41,14 @@ pub struct FrontendTlsConfig {
 }
 
 /// TLS towards clients.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct TlsConfig {
     /// How the certificates of clients are validated. When absent, clients need none.
     pub validation: Option<FrontendTlsValidation>,
 }
 
 /// TLS towards clients on one port.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[apply(api_struct!)]
 pub struct TlsPortConfig {
     /// Port of the listeners this is for.
     pub port: i32,
@@ -74,8 +65,7 @@ string_enum! {
 }
 
 /// How client certificates are validated.
-#[apply(serde_object!)]
-#[derive(Clone, Debug, Default, PartialEq)]
+#[apply(api_struct!)]
 pub struct FrontendTlsValidation {
     /// ConfigMaps or Secrets with the CA certificates to trust (`ca.crt`).
     pub ca_certificate_refs: Vec<ObjectReference>,

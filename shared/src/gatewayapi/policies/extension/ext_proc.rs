@@ -8,7 +8,8 @@ use crate::api::envoy_extension_policy::ext_proc::{ExtProc as Spec, ExtProcMetad
 use crate::api::kubernetes::metadata::Object;
 use crate::api::written::Written;
 use crate::diagnostic::Diagnostic;
-use crate::gatewayapi::backends::{Referrer, external_service::destination};
+use crate::gatewayapi::backends::Referrer;
+use crate::gatewayapi::backends::external_service::destination;
 use crate::gatewayapi::policies::attachment::spec::INVALID;
 use crate::gatewayapi::policies::cluster_settings;
 use crate::ir::destination::AppProtocol;

@@ -7,9 +7,8 @@ use crate::xds::cluster::external_service::ExternalService;
 use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
-use crate::xds::message::pb::core::{
-    AsyncDataSource, DataSource, RemoteDataSource, async_data_source, data_source::Specifier,
-};
+use crate::xds::message::pb::core::data_source::Specifier;
+use crate::xds::message::pb::core::{AsyncDataSource, DataSource, RemoteDataSource, async_data_source};
 use crate::xds::message::pb::extensions::dynamic_modules::v3::DynamicModuleConfig;
 use crate::xds::message::pb::extensions::filters::http::dynamic_modules::v3::DynamicModuleFilter;
 use crate::xds::message::pb::hcm::HttpFilter;

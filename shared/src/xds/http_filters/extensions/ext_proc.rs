@@ -8,10 +8,10 @@ use crate::xds::cluster::external_service::ExternalService;
 use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::pb::core::{GrpcService, grpc_service};
+use crate::xds::message::pb::extensions::filters::http::ext_proc::v3::metadata_options::MetadataNamespaces;
+use crate::xds::message::pb::extensions::filters::http::ext_proc::v3::processing_mode::{BodySendMode, HeaderSendMode};
 use crate::xds::message::pb::extensions::filters::http::ext_proc::v3::{
     ExternalProcessor, MetadataOptions, ProcessingMode,
-    metadata_options::MetadataNamespaces,
-    processing_mode::{BodySendMode, HeaderSendMode},
 };
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::route::Route;

@@ -11,8 +11,9 @@ use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::{ApiVersion, GrpcService, grpc_service};
+use crate::xds::message::pb::extensions::filters::http::ratelimit::v3::rate_limit::XRateLimitHeadersRfcVersion;
 use crate::xds::message::pb::extensions::filters::http::ratelimit::v3::{
-    RateLimit as RateLimitFilter, RateLimitPerRoute, rate_limit::XRateLimitHeadersRfcVersion,
+    RateLimit as RateLimitFilter, RateLimitPerRoute,
 };
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::metadata::{MetadataKey, metadata_key};

@@ -9,12 +9,14 @@ use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::RuntimeFractionalPercent;
+use crate::xds::message::pb::extensions::common::ratelimit::v3::rate_limit_descriptor::Entry;
 use crate::xds::message::pb::extensions::common::ratelimit::v3::{
-    LocalRateLimitDescriptor, XRateLimitHeadersRfcVersion, rate_limit_descriptor::Entry,
+    LocalRateLimitDescriptor, XRateLimitHeadersRfcVersion,
 };
 use crate::xds::message::pb::extensions::filters::http::local_ratelimit::v3::LocalRateLimit as EnvoyLocalRateLimit;
 use crate::xds::message::pb::hcm::HttpFilter;
-use crate::xds::message::pb::route::{RateLimit, Route, rate_limit::Action, route};
+use crate::xds::message::pb::route::rate_limit::Action;
+use crate::xds::message::pb::route::{RateLimit, Route, route};
 use crate::xds::message::pb::types::TokenBucket;
 use crate::xds::message::values::{boolean, hundredths, seconds, uint32};
 use crate::xds::problem::Invalid;

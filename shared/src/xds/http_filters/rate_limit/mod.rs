@@ -8,15 +8,14 @@ use crate::ir::route::string_match::StringMatch;
 use crate::ir::traffic::rate_limit::{CidrMatch, QueryParamMatch, RateLimitRule};
 use crate::xds::message::pb::cncf::core::v3::CidrRange;
 use crate::xds::message::pb::matcher::AddressMatcher;
+use crate::xds::message::pb::route::header_matcher::HeaderMatchSpecifier;
+use crate::xds::message::pb::route::query_parameter_matcher::QueryParameterMatchSpecifier;
 use crate::xds::message::pb::route::rate_limit::XRateLimitOption;
 use crate::xds::message::pb::route::rate_limit::action::{
     self, ActionSpecifier, HeaderValueMatch, QueryParameterValueMatch, QueryParameters, RemoteAddressMatch,
     RequestHeaders,
 };
-use crate::xds::message::pb::route::{
-    HeaderMatcher, QueryParameterMatcher, header_matcher::HeaderMatchSpecifier,
-    query_parameter_matcher::QueryParameterMatchSpecifier,
-};
+use crate::xds::message::pb::route::{HeaderMatcher, QueryParameterMatcher};
 use crate::xds::message::string_match::string_matcher;
 use crate::xds::message::values::{boolean, uint32};
 

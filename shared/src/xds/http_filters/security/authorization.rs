@@ -15,19 +15,21 @@ use crate::xds::http_filters::security::{geo_ip, jwt};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::cel::{HttpAttributesCelMatchInput, cel_matcher};
 use crate::xds::message::encode::pack;
-use crate::xds::message::pb::cncf::r#type::matcher::v3::matcher::matcher_list::{
-    FieldMatcher, Predicate, predicate::MatchType, predicate::single_predicate,
+use crate::xds::message::pb::cncf::r#type::matcher::v3::matcher::matcher_list::predicate::{
+    MatchType, single_predicate,
 };
+use crate::xds::message::pb::cncf::r#type::matcher::v3::matcher::matcher_list::{FieldMatcher, Predicate};
+use crate::xds::message::pb::cncf::r#type::matcher::v3::string_matcher::MatchPattern;
 use crate::xds::message::pb::cncf::r#type::matcher::v3::{
-    Matcher, RegexMatcher, StringMatcher, matcher, regex_matcher, string_matcher::MatchPattern,
+    Matcher, RegexMatcher, StringMatcher, matcher, regex_matcher,
 };
 use crate::xds::message::pb::core::CidrRange;
 use crate::xds::message::pb::extensions::filters::http::rbac::v3::{Rbac, RbacPerRoute};
-use crate::xds::message::pb::extensions::matching::common_inputs::network::v3::{
-    DynamicMetadataInput, SourceIpInput, dynamic_metadata_input::PathSegment,
-    dynamic_metadata_input::path_segment::Segment,
-};
-use crate::xds::message::pb::extensions::matching::input_matchers::{ip::v3::Ip, metadata::v3::Metadata};
+use crate::xds::message::pb::extensions::matching::common_inputs::network::v3::dynamic_metadata_input::PathSegment;
+use crate::xds::message::pb::extensions::matching::common_inputs::network::v3::dynamic_metadata_input::path_segment::Segment;
+use crate::xds::message::pb::extensions::matching::common_inputs::network::v3::{DynamicMetadataInput, SourceIpInput};
+use crate::xds::message::pb::extensions::matching::input_matchers::ip::v3::Ip;
+use crate::xds::message::pb::extensions::matching::input_matchers::metadata::v3::Metadata;
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::matcher::{ListMatcher, ValueMatcher, list_matcher, value_matcher};
 use crate::xds::message::pb::rbac::{Action, rbac};

@@ -11,7 +11,8 @@ use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::route::Route;
 use crate::xds::message::values::extension;
 use crate::xds::problem::Invalid;
-use crate::xds::tls::{sds::secret_reference, secrets::credential_name};
+use crate::xds::tls::sds::secret_reference;
+use crate::xds::tls::secrets::credential_name;
 
 pub(in crate::xds) const KIND: Kind = Kind { route, ..Kind::new("envoy.filters.http.credential_injector", chain) };
 

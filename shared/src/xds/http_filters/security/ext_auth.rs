@@ -9,9 +9,9 @@ use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::metadata::NAMESPACE;
 use crate::xds::message::pb::core::{ApiVersion, GrpcService, HttpUri, grpc_service};
+use crate::xds::message::pb::extensions::filters::http::ext_authz::v3::ext_authz_per_route::Override;
 use crate::xds::message::pb::extensions::filters::http::ext_authz::v3::{
     AuthorizationResponse, BufferSettings, CheckSettings, ExtAuthz, ExtAuthzPerRoute, HttpService, ext_authz,
-    ext_authz_per_route::Override,
 };
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::matcher::{ListStringMatcher, StringMatcher};

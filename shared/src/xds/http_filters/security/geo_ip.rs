@@ -11,9 +11,8 @@ use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::pb::cncf::r#type::matcher::v3::matcher::matcher_list::Predicate;
 use crate::xds::message::pb::extensions::filters::http::geoip::v3::{Geoip, geoip};
-use crate::xds::message::pb::extensions::geoip_providers::common::v3::{
-    CommonGeoipProviderConfig, common_geoip_provider_config::GeolocationFieldKeys,
-};
+use crate::xds::message::pb::extensions::geoip_providers::common::v3::CommonGeoipProviderConfig;
+use crate::xds::message::pb::extensions::geoip_providers::common::v3::common_geoip_provider_config::GeolocationFieldKeys;
 use crate::xds::message::pb::extensions::geoip_providers::maxmind::v3::MaxMindConfig;
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::predicate::{all, header_is};

@@ -10,11 +10,13 @@ use crate::xds::cluster::external_service::ExternalService;
 use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::{encode, pack, put_field};
-use crate::xds::message::pb::core::{DataSource, HttpUri, data_source::Specifier};
+use crate::xds::message::pb::core::data_source::Specifier;
+use crate::xds::message::pb::core::{DataSource, HttpUri};
+use crate::xds::message::pb::extensions::filters::http::jwt_authn::v3::jwt_requirement::RequiresType;
+use crate::xds::message::pb::extensions::filters::http::jwt_authn::v3::per_route_config::RequirementSpecifier;
 use crate::xds::message::pb::extensions::filters::http::jwt_authn::v3::{
     JwksAsyncFetch, JwtAuthentication, JwtClaimToHeader, JwtHeader, JwtProvider as EnvoyProvider, JwtRequirement,
-    JwtRequirementOrList, PerRouteConfig, RemoteJwks as EnvoyJwks, jwt_provider, jwt_requirement::RequiresType,
-    per_route_config::RequirementSpecifier,
+    JwtRequirementOrList, PerRouteConfig, RemoteJwks as EnvoyJwks, jwt_provider,
 };
 use crate::xds::message::pb::hcm::HttpFilter;
 use crate::xds::message::pb::route::Route;

@@ -12,13 +12,17 @@ use crate::xds::cluster::external_service::ExternalService;
 use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
+use crate::xds::message::pb::extensions::filters::http::oauth2::v3::cookie_config::SameSite;
+use crate::xds::message::pb::extensions::filters::http::oauth2::v3::o_auth2_config::AuthType;
 use crate::xds::message::pb::extensions::filters::http::oauth2::v3::{
     CookieConfig, CookieConfigs, OAuth2, OAuth2Config, OAuth2Credentials, OAuth2PerRoute, OAuth2TokenForwarding,
-    cookie_config::SameSite, o_auth2_config::AuthType, o_auth2_credentials,
+    o_auth2_credentials,
 };
 use crate::xds::message::pb::hcm::HttpFilter;
-use crate::xds::message::pb::matcher::{PathMatcher, StringMatcher, path_matcher, string_matcher::MatchPattern};
-use crate::xds::message::pb::route::{HeaderMatcher, Route, header_matcher::HeaderMatchSpecifier};
+use crate::xds::message::pb::matcher::string_matcher::MatchPattern;
+use crate::xds::message::pb::matcher::{PathMatcher, StringMatcher, path_matcher};
+use crate::xds::message::pb::route::header_matcher::HeaderMatchSpecifier;
+use crate::xds::message::pb::route::{HeaderMatcher, Route};
 use crate::xds::message::string_match::{exact, regex};
 use crate::xds::message::values::{boolean, duration};
 use crate::xds::problem::Invalid;
