@@ -31,8 +31,8 @@ use crate::infra::host::{Desired, Host, HostConfig, HostStatus, envoy_binary};
 use crate::infra::topology_webhook::TopologyWebhook;
 use crate::metrics::Metrics;
 use crate::program::logging::LogLevel;
+use crate::program::private_files;
 use crate::program::settings::{HostSettings, Settings};
-use crate::program::sockets;
 use crate::program::tasks::Tasks;
 use crate::provider::file::Memory;
 use crate::provider::{self, Loaded};
@@ -149,7 +149,7 @@ impl Agent {
             Some(listener) => {
                 tls::serve(server, listener, xds_transport(&settings), xds_metrics.clone(), &tasks, &stop)?;
             }
-            None => tls::serve_socket(server, sockets::listen(&xds_socket)?, &tasks, &stop),
+            None => tls::serve_socket(server, private_files::listen(&xds_socket)?, &tasks, &stop),
         }
         let peers = peers(&settings, client.as_ref());
         let rate_limits = match (rate_limit_listener, &settings.rate_limit) {
@@ -207,7 +207,7 @@ impl Agent {
             Some(listener) => {
                 api::serve(service, listener, settings.certificates.clone(), client.clone(), &tasks, &stop)?;
             }
-            None => api::serve_socket(service, sockets::listen(&api_socket)?, &tasks, &stop),
+            None => api::serve_socket(service, private_files::listen(&api_socket)?, &tasks, &stop),
         }
         if let (Some(cluster), Some(client), Some(certificates)) = (&settings.cluster, client, &settings.certificates)
             && !cluster.infra().topology_injector_disabled()

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use gateway_agent::program::sockets;
+use gateway_agent::program::private_files;
 use gateway_agent::xds::cache::SnapshotCache;
 use gateway_agent::xds::ledger::{Ledger, NodeDelivery};
 use gateway_agent::xds::metrics::XdsMetrics;
@@ -57,7 +57,8 @@ impl Judge {
     #[must_use]
     pub fn start(program: &Path) -> Self {
         let socket = tempfile::tempdir().expect("a temporary directory");
-        let connections = UnixListenerStream::new(sockets::listen(&socket.path().join(SOCKET)).expect("a socket"));
+        let connections =
+            UnixListenerStream::new(private_files::listen(&socket.path().join(SOCKET)).expect("a socket"));
         let (cache, ledger) = (SnapshotCache::new(), Ledger::new());
         let metrics = XdsMetrics::new(&mut Registry::default());
         let server = XdsServer::new(cache.clone(), ledger.clone(), metrics, XdsOptions::default());

@@ -11,7 +11,7 @@ use kube::runtime::watcher::{self, Event, watcher};
 use kube::{Api, Resource};
 use serde::de::DeserializeOwned;
 
-use crate::program::backoff::Backoff;
+use crate::program::waiting::Backoff;
 
 /// The timeout of one watch request, in seconds. A connection that died silently is noticed 5 seconds after it.
 const WATCH_SECONDS: u32 = 120;

@@ -17,8 +17,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-use crate::program::backoff::Backoff;
-use crate::program::waiting::{about, changed, sleep_until};
+use crate::program::waiting::{Backoff, about, changed, sleep_until};
 use crate::translation::Latest;
 use connection::{Connection, TlsSecrets};
 use settings::{Server, Tls};

@@ -26,8 +26,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use self::metrics::ExternalsMetrics;
-use crate::program::backoff::Backoff;
-use crate::program::waiting::{about, changed, sleep_until};
+use crate::program::waiting::{Backoff, about, changed, sleep_until};
 
 /// The initial backoff after a failed fetch.
 const FIRST_RETRY: Duration = Duration::from_secs(1);

@@ -15,7 +15,7 @@ use serde_json::Value;
 use tokio::net::{TcpStream, UnixStream};
 use tokio_util::either::Either;
 
-use crate::program::sockets;
+use crate::program::private_files;
 
 /// The maximum size of a response body, in bytes. A configuration of 20,000 routes is about 60 MB of JSON.
 const ANSWER_LIMIT: usize = 256 * 1024 * 1024;
@@ -38,7 +38,7 @@ impl AdminAddress {
     pub async fn connect(&self) -> io::Result<Either<TcpStream, UnixStream>> {
         match self {
             Self::Port(address) => TcpStream::connect(address).await.map(Either::Left),
-            Self::Socket(path) => sockets::connect(path).await.map(Either::Right),
+            Self::Socket(path) => private_files::connect(path).await.map(Either::Right),
         }
     }
 }

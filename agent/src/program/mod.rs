@@ -1,10 +1,8 @@
 //! General daemon support: command line, logging, private files and sockets, and task shutdown.
 
 pub mod args;
-pub mod backoff;
 pub mod logging;
-pub(super) mod private_files;
+pub mod private_files;
 pub mod settings;
-pub mod sockets;
 pub mod tasks;
 pub(super) mod waiting;

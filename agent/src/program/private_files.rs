@@ -1,11 +1,13 @@
-//! Local files that hold secrets and are readable only by our own user.
+//! Local files and Unix sockets that carry secrets, and that only our own user can open.
 
-use std::fs::{DirBuilder, OpenOptions, Permissions};
+use std::fs::{DirBuilder, File, OpenOptions, Permissions};
 use std::io::{self, Write as _};
+use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
+use tokio::net::{UnixListener, UnixStream};
 
 /// Creates a directory with mode 0700, or sets that mode on an existing one.
 ///
@@ -34,4 +36,58 @@ pub(crate) fn replace(folder: &Path, name: &str, content: &[u8]) -> anyhow::Resu
         std::fs::rename(&new, &file)
     };
     write().with_context(|| format!("can't write {}", file.display()))
+}
+
+/// Listens on `path`, in a private directory. A socket left by an earlier agent is removed, so the caller must hold the
+/// state directory's lock.
+///
+/// # Errors
+/// When the directory or the socket can't be created.
+pub fn listen(path: &Path) -> anyhow::Result<UnixListener> {
+    path.parent().map_or(Ok(()), private_folder)?;
+    drop(std::fs::remove_file(path));
+    let bound = short(path).and_then(|(short, _folder)| UnixListener::bind(short));
+    let listener = bound.with_context(|| format!("can't listen on the socket {}", path.display()))?;
+    std::fs::set_permissions(path, Permissions::from_mode(0o600))?;
+    Ok(listener)
+}
+
+/// Connects to the socket at `path`.
+///
+/// # Errors
+/// When nothing listens there.
+pub async fn connect(path: &Path) -> io::Result<UnixStream> {
+    let (short, _folder) = short(path)?;
+    UnixStream::connect(short).await
+}
+
+/// A short path to the same socket, through a descriptor of its directory that must stay open: socket paths are limited
+/// to 107 bytes.
+fn short(path: &Path) -> io::Result<(PathBuf, File)> {
+    let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else {
+        return Err(io::Error::from(io::ErrorKind::InvalidFilename));
+    };
+    let folder = File::open(folder)?;
+    Ok((Path::new("/proc/self/fd").join(folder.as_raw_fd().to_string()).join(name), folder))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn nobody_else_opens_a_socket_of_ours_and_its_name_may_be_long() {
+        let directory = tempfile::tempdir().unwrap();
+        let folder = directory.path().join("a-long-name-".repeat(10));
+        let path = folder.join("xds.sock");
+        let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
+        // The second time there is a socket that nobody listens on any more.
+        for _ in 0..2 {
+            let listener = listen(&path).unwrap();
+            assert_eq!((mode(&folder), mode(&path)), (0o700, 0o600));
+            connect(&path).await.unwrap();
+            drop(listener);
+            assert!(connect(&path).await.is_err());
+        }
+    }
 }

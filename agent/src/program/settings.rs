@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use gateway_shared::api::envoy_gateway::log_level::LogLevel;
 use gateway_shared::api::envoy_gateway::provider::{
     EnvoyGatewayHostInfrastructureProvider, InfrastructureProviderType, ProviderType, ResourceProviderType,
 };
+use gateway_shared::api::envoy_gateway::telemetry::LogLevel;
 use gateway_shared::api::envoy_gateway::{EnvoyGateway, EnvoyGatewayAdminAddress, EnvoyGatewayLogEncoder};
 use gateway_shared::config::{Config, MODULE_PORT};
 use gateway_shared::infra::rate_limit::{CONFIGURATION_PORT, check, render};

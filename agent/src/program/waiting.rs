@@ -1,4 +1,4 @@
-//! Futures for event loops that stay pending when there is nothing to wait for.
+//! Waiting: exponential backoff, and futures that stay pending when an event loop has nothing to wait for.
 
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
@@ -27,6 +27,33 @@ pub(crate) fn about(period: Duration) -> Duration {
     period / 1000 * (900 + per_mille)
 }
 
+/// An exponential backoff.
+#[derive(Clone, Debug)]
+pub(crate) struct Backoff {
+    first: Duration,
+    limit: Duration,
+    next: Duration,
+}
+
+impl Backoff {
+    /// A backoff that begins with `first` and never exceeds `limit`.
+    pub(crate) const fn new(first: Duration, limit: Duration) -> Self {
+        Self { first, limit, next: first }
+    }
+
+    /// How long to wait now.
+    pub(crate) fn next_delay(&mut self) -> Duration {
+        let delay = self.next;
+        self.next = self.next.saturating_mul(2).min(self.limit);
+        delay
+    }
+
+    /// Resets the delay after a successful attempt.
+    pub(crate) const fn reset(&mut self) {
+        self.next = self.first;
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -36,5 +63,14 @@ mod tests {
         let periods: Vec<_> = (0..50).map(|_| about(Duration::from_secs(10)).as_millis()).collect();
         assert!(periods.iter().all(|it| (9_000..=11_000).contains(it)), "{periods:?}");
         assert!(periods.iter().any(|it| *it != periods[0]), "{periods:?}");
+    }
+
+    #[test]
+    fn it_doubles_up_to_its_limit_and_begins_again() {
+        let mut backoff = Backoff::new(Duration::from_millis(200), Duration::from_millis(500));
+        let delays: Vec<u128> = (0..4).map(|_| backoff.next_delay().as_millis()).collect();
+        assert_eq!(delays, [200, 400, 500, 500]);
+        backoff.reset();
+        assert_eq!(backoff.next_delay().as_millis(), 200);
     }
 }

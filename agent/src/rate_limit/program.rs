@@ -14,8 +14,7 @@ use tracing::{info, warn};
 
 use super::secrets::FromSecrets;
 use crate::infra::host::EXEC_MODE;
-use crate::program::backoff::Backoff;
-use crate::program::waiting::changed;
+use crate::program::waiting::{Backoff, changed};
 use crate::translation::{Latest, Translated};
 
 /// The binary's name on PATH.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use gateway_shared::gatewayapi::status::subjects::Subject;
 
-use crate::program::backoff::Backoff;
+use crate::program::waiting::Backoff;
 
 /// The initial backoff of an object that failed.
 const FIRST_WAIT: Duration = Duration::from_millis(500);

@@ -6,8 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::api::refusal::Refusal;
+use gateway_shared::api::kubernetes::metadata::{ObjectKey, Refusal};
 use gateway_shared::explain::facts::Facts;
 use gateway_shared::explain::facts::sources::Sources;
 use gateway_shared::explain::layers::nack::{behind, culprit, taken_address};

@@ -9,9 +9,8 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_shared::api::kubernetes::metadata::{Object as _, ObjectKey, Refusal};
 use gateway_shared::api::kubernetes::secret::Secret;
-use gateway_shared::api::refusal::Refusal;
 use gateway_shared::install::{MANAGED_BY, MANAGER, REFUSED_CONFIG_MAP};
 use gateway_shared::resources::decode;
 use k8s_openapi::api::core::v1::ConfigMap;

@@ -6,8 +6,7 @@ use std::sync::Arc;
 
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::api::refusal::Refusal;
+use gateway_shared::api::kubernetes::metadata::{ObjectKey, Refusal};
 use gateway_shared::api::written::WrittenKind;
 use gateway_shared::gatewayapi::decision::RouteKind;
 use gateway_shared::resources::Resources;

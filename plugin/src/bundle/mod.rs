@@ -3,7 +3,7 @@
 pub mod archive;
 pub mod recorded;
 
-/// The archive's metadata: a [`Recording`](gateway_shared::explain::recording::Recording).
+/// The archive's metadata: a [`Recording`](gateway_shared::explain::report::Recording).
 pub const ABOUT: &str = "bundle.json";
 /// The folder with the objects, one list per kind.
 pub const OBJECTS: &str = "objects";

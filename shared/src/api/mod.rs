@@ -17,7 +17,6 @@ pub mod http_route_filter;
 pub mod kinds;
 pub mod kubernetes;
 pub mod policy;
-pub mod refusal;
 pub mod schema;
 pub mod security_policy;
 pub mod string_match;

@@ -9,9 +9,8 @@ use serde_json::{Value, json};
 
 use crate::api::kinds::{KindNames, ObjectKind, kinds};
 use crate::api::kubernetes::label_selector::LabelSelector;
-use crate::api::kubernetes::metadata::{ObjectKey, ObjectMeta};
+use crate::api::kubernetes::metadata::{ObjectKey, ObjectMeta, Refusal};
 use crate::api::policy::target::{TargetSelector, TargetSelectorNamespaces};
-use crate::api::refusal::Refusal;
 
 macro_rules! written_kinds {
     (built $built:tt written { $($written:ident: $($checked:ident)::+, $names:expr;)+ }) => {

@@ -14,7 +14,6 @@ pub mod graph;
 pub mod layers;
 pub mod proxies;
 pub mod question;
-pub mod recording;
 pub mod report;
 pub mod status;
 pub mod subject;
@@ -88,8 +87,7 @@ mod tests {
     use super::checked::InstallationCheck;
     use super::graph::Graph;
     use super::proxies::ProxyList;
-    use super::recording::Recording;
-    use super::report::Report;
+    use super::report::{Recording, Report};
     use super::status::StatusList;
     use crate::inspect::levels::LogLevelList;
     use crate::inspect::resources::ResourceList;

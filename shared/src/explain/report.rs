@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::fix::Fix;
 pub use super::subject::Subject;
+use crate::api::kubernetes::metadata::Timestamp;
 
 /// The version of the documents in this file.
 pub const API_VERSION: &str = "explain.kubectl-gateway.io/v1alpha1";
@@ -293,6 +294,36 @@ pub(super) fn checkout() -> Subject {
         generation: None,
         origin: None,
     }
+}
+
+/// What is in an archive, and what isn't.
+#[apply(output_struct!)]
+pub struct Recording {
+    /// [`API_VERSION`](super::report::API_VERSION).
+    pub api_version: String,
+    /// `Recording`.
+    pub kind: String,
+    /// When it was made.
+    pub at: Timestamp,
+    /// The version of the program that made it.
+    pub program: String,
+    /// The default namespace at the time of recording.
+    pub namespace: String,
+    /// The namespace of the control plane.
+    pub control_plane_namespace: String,
+    /// Its files, by name.
+    pub files: Vec<String>,
+    /// What could not be read.
+    pub missing: Vec<Missing>,
+}
+
+/// Something that could not be read.
+#[apply(output_struct!)]
+pub struct Missing {
+    /// What it is.
+    pub what: String,
+    /// Why it isn't there.
+    pub why: String,
 }
 
 #[cfg(test)]

@@ -1,8 +1,7 @@
 //! Which object a piece of IR was made from.
 
 use crate::api::kubernetes::metadata::{Object, ObjectMeta};
-use crate::ir::form::map_entry::MapEntry;
-use crate::ir::metadata::ResourceMetadata;
+use crate::ir::metadata::{MapEntry, ResourceMetadata};
 
 /// Annotations with this prefix are passed to Envoy, with the prefix removed.
 const PREFIX: &str = "gateway.envoyproxy.io/";

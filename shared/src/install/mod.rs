@@ -4,7 +4,6 @@ mod agent;
 mod certificates;
 pub mod changes;
 pub mod configuration;
-mod definitions;
 mod labels;
 pub mod object;
 pub mod options;
@@ -14,6 +13,7 @@ pub mod values;
 
 use std::collections::BTreeMap;
 
+use crate::crds;
 use serde_json::{Value, json};
 
 pub use agent::{API_PORT, CLUSTER_DOMAIN, REMEMBERED};
@@ -48,7 +48,7 @@ pub const SECRETS: [&str; 4] = ["envoy-gateway", "envoy", "envoy-rate-limit", "e
 #[must_use]
 pub fn render(options: &Options) -> Vec<InstallObject> {
     let mut objects = Vec::new();
-    objects.extend(definitions::ours(options));
+    objects.extend(definitions(options));
     objects.push(namespace(options));
     objects.extend(rbac::objects(options));
     objects.extend(topology_webhook::object(options));
@@ -118,6 +118,15 @@ pub fn counted(counts: impl Iterator<Item = (InstallKind, usize)>) -> String {
 /// The string at `pointer` in `value`, or `""`.
 fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {
     value.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
+}
+
+/// The CRDs of `gateway.envoyproxy.io`. Several installations share them, so they have no instance label.
+fn definitions(options: &Options) -> impl Iterator<Item = InstallObject> {
+    crds::all().into_iter().map(|content| {
+        InstallObject::new(Step::Definitions, InstallKind::CustomResourceDefinition, content)
+            .labelled(MANAGED_BY, MANAGER)
+            .labelled(VERSION, &options.version)
+    })
 }
 
 #[cfg(test)]

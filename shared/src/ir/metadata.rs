@@ -1,6 +1,7 @@
 //! Which Kubernetes object something was made from.
 
-use crate::ir::form::map_entry::MapEntry;
+use crate::api::envoy_proxy::tracing::CustomTag;
+use serde::{Deserialize, Serialize};
 
 /// The object something was made from, for Envoy's metadata and for explanations.
 #[apply(ir_struct!)]
@@ -35,4 +36,24 @@ pub struct PolicyMetadata {
     /// Its namespace.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub namespace: String,
+}
+
+/// One pair of a string map.
+#[apply(ir_struct!)]
+pub struct MapEntry {
+    /// The key.
+    pub key: String,
+    /// The value.
+    pub value: String,
+}
+
+/// One named tag of a span.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct CustomTagMapEntry {
+    /// The tag's name.
+    #[serde(default)]
+    pub key: String,
+    /// Where the tag's value comes from.
+    pub value: CustomTag,
 }

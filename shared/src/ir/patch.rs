@@ -1,6 +1,6 @@
 //! JSON patches of finished xDS resources.
 
-use crate::api::envoy_patch_policy::json_patch;
+use crate::api::envoy_patch_policy as api;
 use crate::api::kubernetes::condition::ConditionStatus;
 use crate::api::policy::status::PolicyStatus;
 use crate::api::written::{WrittenId, WrittenKind};
@@ -147,9 +147,9 @@ impl JsonPatchOp {
     }
 }
 
-impl From<&json_patch::JsonPatchOperation> for JsonPatchOperation {
-    fn from(said: &json_patch::JsonPatchOperation) -> Self {
-        let json_patch::JsonPatchOperation { op, path, json_path, from, value } = said.clone();
+impl From<&api::JsonPatchOperation> for JsonPatchOperation {
+    fn from(said: &api::JsonPatchOperation) -> Self {
+        let api::JsonPatchOperation { op, path, json_path, from, value } = said.clone();
         Self { op: op.as_str().into(), path, json_path, from, value }
     }
 }

@@ -8,7 +8,6 @@
 
 mod cel_rules;
 mod check;
-mod defaults;
 mod node;
 mod path;
 mod pattern;
@@ -104,7 +103,7 @@ impl Definition {
         }
         let mut admitted = Admitted::default();
         prune::prune(&self.root, object, Path::Root, &mut admitted.unknown);
-        defaults::fill(&self.root, object);
+        prune::fill(&self.root, object);
         check::check(&self.root, object, Path::Root, &mut admitted.faults);
         // CEL rules assume that the types are valid.
         if admitted.faults.is_empty() {

@@ -1,4 +1,4 @@
-//! Prunes unknown fields; `null` is the same as an absent field.
+//! Prunes unknown fields, and applies defaults at every level whose parent is present. `null` counts as absent.
 
 use serde_json::Value;
 
@@ -45,4 +45,28 @@ fn said(node: &Node, name: &str, value: &Value, path: Path<'_>) -> FieldError {
     let value = node.field(near).and_then(|field| fitting(field, value));
     let instead = value.map(|value| Suggestion { path: path.beside(near), value });
     FieldError { instead, ..FieldError::new(path, message) }
+}
+
+/// Sets the omitted fields of `value` to their defaults.
+pub(super) fn fill(node: &Node, value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            for (name, default) in &node.defaults {
+                if !fields.contains_key(name) {
+                    fields.insert(name.clone(), default.clone());
+                }
+            }
+            for (name, value) in fields.iter_mut() {
+                if let Some(field) = node.field(name) {
+                    fill(field, value);
+                }
+            }
+        }
+        Value::Array(items) => {
+            if let Some(item) = &node.items {
+                items.iter_mut().for_each(|value| fill(item, value));
+            }
+        }
+        _ => {}
+    }
 }

@@ -23,7 +23,7 @@ use super::launch::{InstanceDir, Launch};
 use super::lease::{Command, Event, Phase, State, receive, send};
 use super::log_file::LogFile;
 use crate::infra::admin_client::{AdminAddress, AdminClient};
-use crate::program::backoff::Backoff;
+use crate::program::waiting::Backoff;
 
 /// How many Envoy log lines are buffered for a slow agent; older ones are only in the log file.
 const LINES_KEPT: usize = 1024;

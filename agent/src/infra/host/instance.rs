@@ -14,7 +14,7 @@ use tracing::{debug, info, warn};
 use super::launch::{InstanceDir, Launch};
 use super::lease::{Command, Event, Lease, Phase, State};
 use crate::infra::admin_client::AdminClient;
-use crate::program::backoff::Backoff;
+use crate::program::waiting::Backoff;
 
 /// How long a guard has to answer on its socket after its start.
 const GUARD_START: Duration = Duration::from_secs(5);

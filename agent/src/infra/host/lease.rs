@@ -9,7 +9,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _,
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 
 use crate::infra::admin_client::AdminAddress;
-use crate::program::sockets;
+use crate::program::private_files;
 
 /// From the agent to the guard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,7 +80,7 @@ impl Lease {
     /// # Errors
     /// When no guard listens there.
     pub async fn take(socket: &Path) -> std::io::Result<Self> {
-        let (read, commands) = sockets::connect(socket).await?.into_split();
+        let (read, commands) = private_files::connect(socket).await?.into_split();
         Ok(Self { events: BufReader::new(read).lines(), commands })
     }
 

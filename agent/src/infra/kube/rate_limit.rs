@@ -16,7 +16,7 @@ use super::carry_out::{api, delete, server_side_apply};
 use super::existing::FIELD_MANAGER;
 use super::kinds::{Id, KINDS, resource};
 use super::{replicas, words};
-use crate::program::backoff::Backoff;
+use crate::program::waiting::Backoff;
 
 /// How often the objects are reapplied, whether or not they changed.
 const PERIOD: Duration = Duration::from_mins(1);

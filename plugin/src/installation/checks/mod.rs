@@ -1,16 +1,12 @@
 //! Preflight and health checks of an installation: one function per check, each evaluating the gathered facts.
 
+mod cluster;
 mod control_planes;
 mod definitions;
-mod differences;
 mod gateway_api;
-mod image;
-mod mode;
-mod namespaces;
-mod objects;
-mod rights;
 pub mod running;
 pub mod server;
+mod upgrade;
 pub mod version;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
@@ -82,15 +78,15 @@ type Checker = fn(&Facts, &Plan<'_>) -> Vec<Check>;
 /// The preflight checks, in the order they are printed.
 const CHECKS: &[Checker] = &[
     server::check,
-    rights::check,
-    namespaces::check,
+    cluster::rights,
+    cluster::namespaces,
     gateway_api::check,
     definitions::check,
     control_planes::check,
-    image::check,
-    mode::check,
-    objects::check,
-    differences::check,
+    upgrade::image,
+    upgrade::mode,
+    cluster::objects,
+    upgrade::differences,
 ];
 
 /// The health checks of a running installation. Each may find the cause of later failures.

@@ -1,14 +1,12 @@
 //! Settings of an upstream cluster, shared by everything that references backends.
 
 use crate::api::backend::circuit_breaker::CircuitBreaker;
-use crate::api::backend::connection::BackendConnection;
+use crate::api::backend::connection::{BackendConnection, ProxyProtocol, TcpKeepalive};
 use crate::api::backend::dns::Dns;
 use crate::api::backend::health_check::HealthCheck;
 use crate::api::backend::http2::Http2Settings;
 use crate::api::backend::load_balancer::LoadBalancer;
-use crate::api::backend::proxy_protocol::ProxyProtocol;
 use crate::api::backend::retry::Retry;
-use crate::api::backend::tcp_keepalive::TcpKeepalive;
 use crate::api::backend::timeout::Timeout;
 use crate::api::schema::constraints::{Group, Kind, NamespaceName, ObjectName};
 use crate::api::schema::rules::{PRECONNECT_BALANCERS, SERVICE_NEEDS_PORT};

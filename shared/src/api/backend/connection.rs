@@ -1,7 +1,11 @@
-//! Connection buffers and preconnecting to backends.
+//! Connections to backends: buffers, preconnecting, the PROXY protocol and TCP keepalive.
 
+use crate::api::duration::Duration;
 use crate::api::kubernetes::quantity::Quantity;
 use crate::api::schema::constraints::Bytes;
+use crate::api::schema::string_enum::string_enum;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 /// Buffers and preconnecting for connections to backends.
 #[apply(crd_struct!)]
@@ -28,4 +32,32 @@ pub struct PreconnectPolicy {
     /// that will be chosen next. Suits low-traffic backends. Needs a `loadBalancer` of `type` `Random` or `RoundRobin`.
     #[schemars(range(min = 100))]
     pub predictive_percent: Option<u32>,
+}
+
+/// The PROXY protocol, which passes the client's address to backends.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ProxyProtocol {
+    /// `V1` is text, `V2` is binary. Most servers understand both.
+    pub version: ProxyProtocolVersion,
+}
+
+string_enum! {
+    /// A version of the PROXY protocol.
+    pub closed enum ProxyProtocolVersion {
+        V1 = "V1",
+        V2 = "V2",
+    }
+}
+
+/// TCP keep-alive probes on idle connections. Times are whole seconds.
+#[apply(crd_struct!)]
+pub struct TcpKeepalive {
+    /// Closes the connection after this many unanswered probes. 9 when absent.
+    #[schemars(extend("minimum" = null))]
+    pub probes: Option<u32>,
+    /// How long a connection must be idle before the first probe, in whole seconds. 2h when absent.
+    pub idle_time: Option<Duration>,
+    /// Time between two probes, in whole seconds. 75s when absent.
+    pub interval: Option<Duration>,
 }

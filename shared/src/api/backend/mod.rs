@@ -7,9 +7,7 @@ pub mod dns;
 pub mod health_check;
 pub mod http2;
 pub mod load_balancer;
-pub mod proxy_protocol;
 pub mod retry;
-pub mod tcp_keepalive;
 pub mod timeout;
 pub mod tls;
 

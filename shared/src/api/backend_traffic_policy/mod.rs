@@ -8,14 +8,12 @@ pub mod rate_limit;
 pub mod response_override;
 
 use crate::api::backend::circuit_breaker::CircuitBreaker;
-use crate::api::backend::connection::BackendConnection;
+use crate::api::backend::connection::{BackendConnection, ProxyProtocol, TcpKeepalive};
 use crate::api::backend::dns::Dns;
 use crate::api::backend::health_check::HealthCheck;
 use crate::api::backend::http2::Http2Settings;
 use crate::api::backend::load_balancer::LoadBalancer;
-use crate::api::backend::proxy_protocol::ProxyProtocol;
 use crate::api::backend::retry::Retry;
-use crate::api::backend::tcp_keepalive::TcpKeepalive;
 use crate::api::backend::timeout::Timeout;
 use crate::api::envoy_proxy::RoutingType;
 use crate::api::envoy_proxy::kubernetes_infra::MergeType;

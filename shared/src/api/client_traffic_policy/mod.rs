@@ -4,8 +4,8 @@ pub mod connection;
 pub mod requests;
 pub mod tls;
 
+use crate::api::backend::connection::TcpKeepalive;
 use crate::api::backend::http2::Http2Settings;
-use crate::api::backend::tcp_keepalive::TcpKeepalive;
 use crate::api::gateway_api::http_route_rule_filter::HttpHeader;
 use crate::api::kubernetes::metadata::{ObjectMeta, object};
 use crate::api::policy::status::PolicyStatus;

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 
 use crate::api::duration::Duration;
 use crate::api::envoy_gateway::extension::ExtensionManager;
-use crate::api::envoy_gateway::log_level::LogLevel;
 use crate::api::envoy_gateway::provider::{
     EnvoyGatewayKubernetesCustomProvider, EnvoyGatewayKubernetesProvider, EnvoyGatewayProvider,
     InfrastructureProviderType, KubernetesClient, KubernetesClientRateLimit, KubernetesDeployModeType,
     KubernetesWatchMode, LeaderElection, ProviderType, ResourceProviderType,
 };
-use crate::api::envoy_gateway::telemetry::{EnvoyGatewayMetrics, EnvoyGatewayPrometheusProvider};
+use crate::api::envoy_gateway::telemetry::{EnvoyGatewayMetrics, EnvoyGatewayPrometheusProvider, LogLevel};
 use crate::api::envoy_gateway::{
     EnvoyGateway, EnvoyGatewayAdmin, EnvoyGatewayAdminAddress, EnvoyGatewayController, EnvoyGatewayLogging,
     EnvoyGatewayTelemetry, ExtensionApiSettings, RuntimeFlag, RuntimeFlags, XdsServer,

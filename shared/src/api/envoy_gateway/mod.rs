@@ -2,7 +2,6 @@
 
 pub mod defaults;
 pub mod extension;
-pub mod log_level;
 pub mod provider;
 pub mod rate_limit;
 pub mod telemetry;
@@ -12,11 +11,10 @@ use crate::api::envoy_proxy::EnvoyProxySpec;
 use crate::api::kubernetes::quantity::Quantity;
 use crate::api::schema::string_enum::string_enum;
 use extension::ExtensionManager;
-use log_level::LogLevel;
 use provider::EnvoyGatewayProvider;
 use rate_limit::EnvoyGatewayRateLimit;
 use std::collections::BTreeMap;
-use telemetry::{EnvoyGatewayMetrics, EnvoyGatewayTraces};
+use telemetry::{EnvoyGatewayMetrics, EnvoyGatewayTraces, LogLevel};
 
 /// The whole configuration file. Every part may be left out.
 #[apply(api_struct!)]

@@ -1,4 +1,4 @@
-//! Metrics and traces of the control plane itself.
+//! Log levels, metrics and traces of the control plane itself.
 
 use crate::api::duration::Duration;
 use crate::api::envoy_proxy::metrics::MetricSinkType;
@@ -70,5 +70,18 @@ string_enum! {
     /// Type of a trace collector.
     pub closed enum TraceSinkType {
         OpenTelemetry = "OpenTelemetry",
+    }
+}
+
+string_enum! {
+    /// How much is logged.
+    pub closed enum LogLevel {
+        Trace = "trace",
+        Debug = "debug",
+        Info = "info",
+        Warn = "warn",
+        Error = "error",
+        Off = "off",
+        Critical = "critical",
     }
 }

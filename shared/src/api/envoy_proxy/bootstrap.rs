@@ -1,6 +1,6 @@
 //! Changes to the bootstrap configuration of a fleet.
 
-use crate::api::envoy_patch_policy::json_patch::JsonPatchOperation;
+use crate::api::envoy_patch_policy::JsonPatchOperation;
 use crate::api::schema::rules::rule;
 use crate::api::schema::string_enum::string_enum;
 

@@ -13,7 +13,7 @@ pub mod tracing;
 
 use crate::api::backend::tls::BackendTlsConfig;
 use crate::api::duration::Duration;
-use crate::api::envoy_gateway::log_level::LogLevel;
+use crate::api::envoy_gateway::telemetry::LogLevel;
 use crate::api::gateway_api::references::ParentReference;
 use crate::api::kubernetes::condition::Condition;
 use crate::api::kubernetes::label_selector::LabelSelector;

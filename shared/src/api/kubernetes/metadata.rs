@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::kinds::ObjectKind;
 use crate::api::kubernetes::labels::Labels;
-use crate::api::refusal::Refusal;
 
 /// Metadata of an object. `managedFields` is always dropped: it is API server bookkeeping, and most of an object's
 /// size.
@@ -262,6 +261,15 @@ macro_rules! object {
     };
 }
 pub(crate) use object;
+
+/// Why an object is rejected.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Refusal {
+    /// Path of the offending field from the object's root: `spec.targetRefs[0].kind`. Empty if unknown.
+    pub path: String,
+    /// What is wrong, and what to do.
+    pub message: String,
+}
 
 #[cfg(test)]
 mod tests {

@@ -9,7 +9,6 @@ pub mod enforcement;
 mod extension;
 pub mod extension_server;
 pub(super) mod patch;
-mod path_match;
 pub mod routing;
 pub mod security;
 mod string_match;

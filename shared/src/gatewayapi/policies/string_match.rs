@@ -1,10 +1,13 @@
-//! Translates the string matches of policies to the IR.
+//! Translates the string and path matches of policies to the IR. Paths match the whole `:path`, including the query.
 
+use crate::api::gateway_api::http_route::PathMatchType;
+use crate::api::security_policy::authorization::PathMatch;
 use crate::api::string_match::{StringMatch as Written, StringMatchType};
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::gatewayapi::policies::attachment::spec::INVALID;
 use crate::ir::route::string_match::StringMatch;
 use crate::values::RegularExpression;
+use crate::values::regular_expression::of_path;
 
 /// Translates a string match; `name` names the matched item, if needed. The default type is exact.
 ///
@@ -39,4 +42,25 @@ pub(super) fn string_matches(
         string_match(name, it).map_err(|fault| refused(fault.within_item(field, index))).ok()
     });
     made.collect()
+}
+
+/// Translates a path match.
+///
+/// # Errors
+/// A message, if Envoy wouldn't accept the expression.
+pub(super) fn path_match(written: &PathMatch, strict: bool) -> Result<StringMatch, String> {
+    let PathMatch { r#type, value, invert } = written;
+    let made = StringMatch { invert: *invert, ..StringMatch::default() };
+    Ok(match r#type {
+        Some(PathMatchType::Exact) => StringMatch { exact: Some(value.clone()), ..made },
+        Some(PathMatchType::RegularExpression) => {
+            StringMatch { safe_regex: Some(RegularExpression::new(value.as_str())?), ..made }
+        }
+        Some(PathMatchType::PathPrefix) | None if value == "/" => StringMatch { prefix: Some(value.clone()), ..made },
+        Some(PathMatchType::PathPrefix) | None => {
+            let expression = of_path(value, true, strict);
+            StringMatch { safe_regex: Some(RegularExpression::new(expression)?), ..made }
+        }
+        Some(PathMatchType::Other(name)) => return Err(format!("{name:?} is no way to compare paths")),
+    })
 }

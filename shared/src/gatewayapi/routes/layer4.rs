@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use crate::api::gateway_api::references::BackendRef;
-use crate::api::kubernetes::metadata::{ObjectKey, ObjectMeta};
-use crate::api::refusal::Refusal;
+use crate::api::kubernetes::metadata::{ObjectKey, ObjectMeta, Refusal};
 use crate::api::written::WrittenKind;
 use crate::diagnostic::FieldPath;
 use crate::gatewayapi::backends::Target;

@@ -1,7 +1,6 @@
 //! Object statuses, derived from translation decisions.
 
 pub mod backend;
-mod backend_tls;
 pub(super) mod changes;
 pub mod differences;
 pub mod gateways;

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::backend_tls;
 use super::object::{ObjectStatus, Statuses, value};
 use crate::api::gateway_api::references::ParentReference;
 use crate::api::kubernetes::condition::{Condition, ConditionStatus};
@@ -55,7 +54,7 @@ impl Statuses<'_> {
         for (decider, decision) in by_decider(self.translation, &policy.id) {
             let of_backend = policy.id.kind == WrittenKind::BackendTlsPolicy;
             let mut conditions = if of_backend {
-                backend_tls::conditions(decision, generation)
+                backend_tls_conditions(decision, generation)
             } else {
                 conditions(decision, generation)
             };
@@ -247,4 +246,28 @@ fn at_most(mut ancestors: Vec<PolicyAncestorStatus>, generation: i64) -> Vec<Pol
         set(&mut last.conditions, holds("Aggregated", "Aggregated", message, generation));
     }
     ancestors
+}
+
+const ACCEPTED: &str = "Accepted";
+const RESOLVED_REFS: &str = "ResolvedRefs";
+
+/// The conditions of one decision.
+fn backend_tls_conditions(decision: &PolicyDecision, generation: i64) -> Vec<Condition> {
+    let Some(fault) = decision.faults.first() else {
+        return vec![
+            holds(RESOLVED_REFS, RESOLVED_REFS, "the authorities it names are there", generation),
+            holds(ACCEPTED, ACCEPTED, "the backend is spoken to by TLS and its certificate is checked", generation),
+        ];
+    };
+    let words = fault.to_string();
+    // For a bad CA reference, the Gateway API defines one reason for `Accepted` and another for `ResolvedRefs`.
+    let of_reference = match fault.reason {
+        "InvalidCACertificateKind" => "InvalidKind",
+        "InvalidCACertificateRef" | "NoValidCACertificate" | "RefNotPermitted" => "InvalidCACertificateRef",
+        reason => return vec![fails(ACCEPTED, reason, words, generation)],
+    };
+    vec![
+        fails(ACCEPTED, "NoValidCACertificate", words.clone(), generation),
+        fails(RESOLVED_REFS, of_reference, words, generation),
+    ]
 }

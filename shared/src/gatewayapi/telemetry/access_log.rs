@@ -68,7 +68,7 @@ impl Format<'_> {
         self.written.and_then(|format| format.text.clone())
     }
 
-    fn json(self) -> Vec<crate::ir::form::map_entry::MapEntry> {
+    fn json(self) -> Vec<crate::ir::metadata::MapEntry> {
         self.written.map(|format| entries(&format.json)).unwrap_or_default()
     }
 }

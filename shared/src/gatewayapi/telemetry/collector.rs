@@ -20,7 +20,7 @@ use crate::gatewayapi::reference_grants::ReferenceFrom;
 use crate::ir::destination::{
     AppProtocol, DestinationAddressType, DestinationEndpoint, DestinationSetting, RouteDestination,
 };
-use crate::ir::form::map_entry::MapEntry;
+use crate::ir::metadata::MapEntry;
 use crate::ir::traffic::TrafficFeatures;
 
 /// Finds the collectors of one EnvoyProxy.

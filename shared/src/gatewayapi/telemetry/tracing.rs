@@ -8,7 +8,7 @@ use crate::api::gateway_api::gateway::Gateway;
 use crate::api::kubernetes::metadata::Object;
 use crate::diagnostic::Diagnostic;
 use crate::ir::destination::AppProtocol;
-use crate::ir::form::map_entry::CustomTagMapEntry;
+use crate::ir::metadata::CustomTagMapEntry;
 use crate::ir::telemetry::tracing::Tracing;
 
 /// The default service name for spans, used if the provider sets none.

@@ -2,8 +2,7 @@
 
 pub(super) mod autoscaler;
 pub(super) mod config_map;
-pub(super) mod daemon_set;
-pub(super) mod deployment;
 pub(super) mod disruption_budget;
 pub(super) mod service;
 pub(super) mod service_account;
+pub(super) mod workload;

@@ -1,5 +1,4 @@
-//! Serialization helpers for the IR: absent values, byte strings, key-value pairs.
+//! How the IR serializes absent values and byte strings.
 
 pub(super) mod absence;
 pub mod bytes;
-pub mod map_entry;

@@ -4,7 +4,7 @@ use crate::api::envoy_proxy::tracing::{TracingProvider, TracingSpanName};
 use crate::api::gateway_api::http_route_rule_filter::HttpHeader;
 use crate::ir::destination::RouteDestination;
 use crate::ir::form::absence::is_default;
-use crate::ir::form::map_entry::{CustomTagMapEntry, MapEntry};
+use crate::ir::metadata::{CustomTagMapEntry, MapEntry};
 use crate::ir::traffic::TrafficFeatures;
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! Connections to upstreams: buffers, preconnecting, PROXY protocol, name resolution.
 
+use crate::api::backend::connection::ProxyProtocolVersion;
 use crate::api::backend::dns::DnsLookupFamily;
-use crate::api::backend::proxy_protocol::ProxyProtocolVersion;
 use crate::api::duration::Duration;
 use crate::ir::form::absence::empty_as_none;
 use serde::{Deserialize, Serialize};

@@ -2,7 +2,7 @@
 
 use crate::api::envoy_proxy::tracing::TracingSpanName;
 use crate::api::gateway_api::fraction::Fraction;
-use crate::ir::form::map_entry::{CustomTagMapEntry, MapEntry};
+use crate::ir::metadata::{CustomTagMapEntry, MapEntry};
 
 /// Tracing and statistics of a route.
 #[apply(ir_struct!)]

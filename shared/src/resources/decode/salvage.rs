@@ -5,7 +5,7 @@ use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::finding::Finding;
-use crate::api::refusal::Refusal;
+use crate::api::kubernetes::metadata::Refusal;
 use crate::api::written::{Document, Written, WrittenKind};
 
 /// Recovers the policy from `text`, which failed to parse as YAML with `fault`.

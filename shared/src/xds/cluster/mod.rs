@@ -17,7 +17,6 @@ pub(super) mod source;
 use std::borrow::Cow;
 
 use super::http_filters::admission_control;
-use super::message::config_source::ads_with_default_wait;
 use super::message::encode::{encode, insert_field, pack};
 use super::message::metadata::{Holder, with_metadata};
 use super::message::pb::cluster::cluster::{ClusterDiscoveryType, TransportSocketMatch};
@@ -26,7 +25,7 @@ use super::message::pb::core::{TcpKeepalive as EnvoyKeepalive, TransportSocket};
 use super::message::pb::extensions::filters::http::upstream_codec::v3::UpstreamCodec;
 use super::message::pb::hcm::{HttpFilter, http_filter};
 use super::message::pb::wkt;
-use super::message::values::{duration, percent, seconds, structure, text, uint32};
+use super::message::values::{ads_with_default_wait, duration, percent, seconds, structure, text, uint32};
 use super::problem::Invalid;
 use super::table::ResourceType;
 use super::table::resources::Resources;

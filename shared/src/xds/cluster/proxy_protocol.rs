@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use crate::api::backend::proxy_protocol::ProxyProtocolVersion;
+use crate::api::backend::connection::ProxyProtocolVersion;
 use crate::ir::listener::client_settings::ProxyProtocolSettings;
 use crate::ir::traffic::connection::ProxyProtocol;
 use crate::xds::message::encode::pack;

@@ -1,16 +1,20 @@
-//! The filter chain of an HTTP listener: TLS, connection limit, connection manager.
+//! Filter chains: their network filters, and the chain of an HTTP listener.
 
 use super::add_chain_for_names;
 use super::hcm::{connection_manager, stat_prefix};
-use super::network_filters::{connection_limit, network_filter};
 use super::source::HcmSource;
+use crate::ir::listener::client_connection::ClientConnection;
 use crate::ir::listener::http::HttpListener;
 use crate::xds::cluster::proxy_protocol::expect_proxy_protocol;
-use crate::xds::message::pb::listener::{FilterChain, Listener};
+use crate::xds::message::encode::pack;
+use crate::xds::message::pb::extensions::filters::network::connection_limit::v3::ConnectionLimit as EnvoyConnectionLimit;
+use crate::xds::message::pb::listener::{Filter, FilterChain, Listener, filter};
+use crate::xds::message::pb::wkt::UInt64Value;
 use crate::xds::message::values::duration;
 use crate::xds::options::Options;
 use crate::xds::problem::Invalid;
 use crate::xds::tls::downstream::{alpn, downstream_socket, quic_socket};
+use prost::{Message, Name};
 
 /// The name of the connection manager's filter.
 const CONNECTION_MANAGER: &str = "envoy.filters.network.http_connection_manager";
@@ -58,4 +62,24 @@ pub(super) fn route_config_name(listener: &HttpListener, options: &Options) -> S
     } else {
         listener.core.name.clone()
     }
+}
+
+/// A network filter.
+pub(super) fn network_filter<M: Message + Name>(name: &str, config: &M) -> Filter {
+    Filter { name: name.to_owned(), config_type: Some(filter::ConfigType::TypedConfig(pack(config))) }
+}
+
+/// The connection limit filter of a chain, if a limit is set.
+pub(super) fn connection_limit(stat_prefix: &str, connection: Option<&ClientConnection>) -> Option<Filter> {
+    let limit = connection?.limit.as_ref()?;
+    let value = limit.value?;
+    Some(network_filter(
+        "envoy.filters.network.connection_limit",
+        &EnvoyConnectionLimit {
+            stat_prefix: stat_prefix.to_owned(),
+            max_connections: Some(UInt64Value { value }),
+            delay: limit.close_delay.map(duration),
+            ..EnvoyConnectionLimit::default()
+        },
+    ))
 }

@@ -12,7 +12,6 @@ use crate::ir::listener::http::HttpListener;
 use crate::xds::cluster::protocol_options::{listener_http1, listener_http2};
 use crate::xds::http_filters::http_filters;
 use crate::xds::http_filters::security::geo_ip;
-use crate::xds::message::config_source::ads;
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::{
     Http3ProtocolOptions, HttpProtocolOptions, SchemeHeaderTransformation, http_protocol_options,
@@ -22,7 +21,7 @@ use crate::xds::message::pb::hcm::http_connection_manager::{
     CodecType, ForwardClientCertDetails, SetCurrentClientCertDetails,
 };
 use crate::xds::message::pb::hcm::{HttpConnectionManager, Rds, RequestIdExtension, http_connection_manager};
-use crate::xds::message::values::{boolean, duration, uint32};
+use crate::xds::message::values::{ads, boolean, duration, uint32};
 use crate::xds::options::Options;
 use crate::xds::problem::Invalid;
 use crate::xds::telemetry::access_log::{Place, access_logs};

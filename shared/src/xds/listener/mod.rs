@@ -4,7 +4,6 @@ pub(super) mod client_ip;
 pub(super) mod filter_chain;
 pub(super) mod hcm;
 pub(super) mod header_mutation;
-pub(super) mod network_filters;
 pub(super) mod ready;
 pub(super) mod sockets;
 pub(super) mod source;

@@ -1,6 +1,6 @@
 //! The listener that answers readiness probes of the proxy.
 
-use super::network_filters::network_filter;
+use super::filter_chain::network_filter;
 use crate::api::envoy_proxy::IpFamily;
 use crate::ir::listener::ReadyListener;
 use crate::xds::http_filters::{health_check, router};

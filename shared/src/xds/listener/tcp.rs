@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::network_filters::{connection_limit, network_filter};
+use super::filter_chain::{connection_limit, network_filter};
 use super::{add_chain_for_names, inspect_tls, port_of};
 use crate::ir::destination::RouteDestination;
 use crate::ir::listener::tcp::{TcpListener, TcpRoute};

@@ -2,7 +2,6 @@
 
 pub(super) mod address;
 pub(super) mod cel;
-pub(super) mod config_source;
 pub(super) mod descriptors;
 pub mod encode;
 pub mod json;

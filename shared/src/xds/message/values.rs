@@ -6,6 +6,8 @@ use super::encode::pack;
 use super::pb::{core, types, wkt};
 use crate::api::duration::Duration;
 use crate::api::gateway_api::fraction::Fraction;
+use crate::xds::message::pb::core::config_source::ConfigSourceSpecifier;
+use crate::xds::message::pb::core::{AggregatedConfigSource, ApiVersion, ConfigSource};
 
 pub(in crate::xds) const fn uint32(value: u32) -> wkt::UInt32Value {
     wkt::UInt32Value { value }
@@ -104,6 +106,20 @@ pub(in crate::xds) fn fraction(value: &Fraction) -> types::FractionalPercent {
         other => ((numerator * 1_000_000).checked_div(other).unwrap_or(0), Denominator::Million),
     };
     types::FractionalPercent { numerator: u32::try_from(numerator).unwrap_or(0), denominator: denominator.into() }
+}
+
+/// The ADS config source, without an initial fetch timeout.
+pub(in crate::xds) fn ads() -> ConfigSource {
+    ConfigSource { initial_fetch_timeout: Some(seconds(0)), ..ads_with_default_wait() }
+}
+
+/// The ADS config source, with Envoy's default initial fetch timeout.
+pub(in crate::xds) fn ads_with_default_wait() -> ConfigSource {
+    ConfigSource {
+        resource_api_version: ApiVersion::V3.into(),
+        config_source_specifier: Some(ConfigSourceSpecifier::Ads(AggregatedConfigSource {})),
+        ..ConfigSource::default()
+    }
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use crate::api::envoy_proxy::access_log::{AlsEnvoyProxyAccessLogType, ProxyAccessLogType};
 use crate::api::gateway_api::http_route_rule_filter::HttpHeader;
-use crate::ir::form::map_entry::MapEntry;
+use crate::ir::metadata::MapEntry;
 use crate::ir::telemetry::access_log::{AccessLog, AlsAccessLog, JsonAccessLog, OpenTelemetryAccessLog, TextAccessLog};
 use crate::ir::telemetry::metrics::Metrics;
 use crate::ir::traffic::TrafficFeatures;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::access_log::envoy_grpc;
 use crate::api::envoy_proxy::tracing::{CustomTag, CustomTagType, OtelSampler, OtelSamplerType, TracingProviderType};
 use crate::api::gateway_api::fraction::Fraction;
-use crate::ir::form::map_entry::{CustomTagMapEntry, MapEntry};
+use crate::ir::metadata::{CustomTagMapEntry, MapEntry};
 use crate::ir::telemetry::metrics::Metrics;
 use crate::ir::telemetry::tracing::Tracing;
 use crate::ir::traffic::health_check::ProxyHealthCheckLog;

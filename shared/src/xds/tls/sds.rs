@@ -4,7 +4,6 @@ use super::super::problem::Invalid;
 use crate::ir::tls::{SdsConfig, TlsCaCertificate, TlsCertificate};
 use crate::names::hash;
 use crate::xds::message::address::pipe;
-use crate::xds::message::config_source::ads;
 use crate::xds::message::pb::cluster::{Cluster, cluster};
 use crate::xds::message::pb::core::api_config_source::ApiType;
 use crate::xds::message::pb::core::config_source::ConfigSourceSpecifier;
@@ -12,7 +11,7 @@ use crate::xds::message::pb::core::{ApiConfigSource, ConfigSource, GrpcService, 
 use crate::xds::message::pb::endpoint::lb_endpoint::HostIdentifier;
 use crate::xds::message::pb::endpoint::{ClusterLoadAssignment, Endpoint, LbEndpoint, LocalityLbEndpoints};
 use crate::xds::message::pb::tls::SdsSecretConfig;
-use crate::xds::message::values::seconds;
+use crate::xds::message::values::{ads, seconds};
 
 /// How much of the address is kept readable in the cluster's name.
 const READABLE: usize = 48;

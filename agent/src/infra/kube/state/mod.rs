@@ -18,7 +18,7 @@ use super::existing::Store;
 use super::kinds::Id;
 use super::live::{self, Nodes};
 use super::watches::{Change, Source, WatchEvent};
-use crate::program::backoff::Backoff;
+use crate::program::waiting::Backoff;
 
 #[cfg(test)]
 pub(super) mod tests;

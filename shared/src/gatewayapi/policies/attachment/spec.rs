@@ -4,7 +4,7 @@
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::api::refusal::Refusal;
+use crate::api::kubernetes::metadata::Refusal;
 use crate::api::written::Written;
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::reading::{Step, read_noting};

@@ -10,7 +10,7 @@ use crate::api::backend_traffic_policy::rate_limit::{
 use crate::api::kubernetes::metadata::ObjectKey;
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::gatewayapi::policies::attachment::spec::INVALID;
-use crate::gatewayapi::policies::path_match::path_match;
+use crate::gatewayapi::policies::string_match::path_match;
 use crate::ir::route::string_match::StringMatch;
 use crate::ir::traffic::rate_limit::{
     CidrMatch, GlobalRateLimit, LocalRateLimit, QueryParamMatch, RateLimit, RateLimitCost, RateLimitRule,

@@ -3,8 +3,7 @@
 use crate::api::backend_traffic_policy::{BackendMetrics as MetricsSpec, BackendTelemetry as Spec};
 use crate::api::envoy_proxy::tracing::{Tracing as TracingSpec, TracingSpanName};
 use crate::gatewayapi::policies::cluster_settings::Faults;
-use crate::ir::form::map_entry::{CustomTagMapEntry, MapEntry};
-use crate::ir::metadata::ResourceMetadata;
+use crate::ir::metadata::{CustomTagMapEntry, MapEntry, ResourceMetadata};
 use crate::ir::traffic::telemetry::{BackendMetrics, BackendTelemetry, BackendTracing};
 use crate::values::substitution_format::check_log_format;
 

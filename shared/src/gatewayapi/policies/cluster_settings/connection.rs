@@ -1,10 +1,11 @@
 //! Backend connections: buffers, preconnect, keepalive, PROXY protocol, DNS.
 
 use super::Faults;
-use crate::api::backend::connection::{BackendConnection as ConnectionSpec, PreconnectPolicy};
+use crate::api::backend::connection::{
+    BackendConnection as ConnectionSpec, PreconnectPolicy, ProxyProtocol as ProxyProtocolSpec,
+    TcpKeepalive as KeepaliveSpec,
+};
 use crate::api::backend::dns::Dns as DnsSpec;
-use crate::api::backend::proxy_protocol::ProxyProtocol as ProxyProtocolSpec;
-use crate::api::backend::tcp_keepalive::TcpKeepalive as KeepaliveSpec;
 use crate::api::duration::Duration;
 use crate::api::kubernetes::quantity::Quantity;
 use crate::ir::listener::client_connection::TcpKeepalive;

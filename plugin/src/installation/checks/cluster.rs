@@ -1,0 +1,104 @@
+//! Checks that the cluster lets the user create the objects of an installation.
+
+use crate::installation::checks::control_planes::may_change;
+use crate::installation::checks::{Check, Plan};
+use crate::installation::facts::rights::Right;
+use crate::installation::facts::{Facts, Unusable};
+use crate::installation::objects::key;
+use gateway_shared::install::{InstallKind, InstallObject, MANAGED_BY};
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// Checks for namespaces that are missing or terminating.
+pub(super) fn namespaces(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
+    let is_made =
+        |name: &String| plan.objects.iter().any(|object| object.kind == InstallKind::Namespace && object.name == *name);
+    let judged = facts.unusable.iter().filter_map(|(name, why)| match why {
+        Unusable::Absent if is_made(name) => None,
+        Unusable::Absent => Some(Check::bad(
+            format!("there is no namespace {name}, and the agent needs rights in it"),
+            format!("make it first (kubectl create namespace {name}), or leave it out of --watch-namespaces"),
+        )),
+        Unusable::Ending => Some(Check::bad(
+            format!("namespace {name} is being deleted"),
+            format!("try again when it is gone; what holds it: kubectl get namespace {name} -o yaml"),
+        )),
+    });
+    judged.collect()
+}
+
+/// Checks for existing objects that have our names but aren't managed by us.
+pub(super) fn objects(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
+    let foreign = plan.objects.iter().filter(|object| {
+        let Some(there) = facts.there.get(&key(object)) else { return false };
+        let labels = there.pointer("/metadata/labels").and_then(Value::as_object);
+        let managed_by = labels.and_then(|labels| labels.get(MANAGED_BY)).and_then(Value::as_str);
+        // Namespaces and GatewayClasses may have any owner. Other checks cover CRDs and the Deployment.
+        let judged = [
+            InstallKind::Namespace,
+            InstallKind::GatewayClass,
+            InstallKind::CustomResourceDefinition,
+            InstallKind::Deployment,
+            // It is recreated whenever it is needed.
+            InstallKind::Job,
+        ];
+        !judged.contains(&object.kind) && !may_change(managed_by, plan.take_over)
+    });
+    let foreign: Vec<String> = foreign.map(InstallObject::place).collect();
+    let mut checks = Vec::new();
+    if let [first, rest @ ..] = foreign.as_slice() {
+        let more = if rest.is_empty() { "is".to_owned() } else { format!("and {} more of our names are", rest.len()) };
+        checks.push(Check::bad(
+            format!("{first} {more} somebody else's"),
+            "remove or rename what is in the way, or choose another namespace: -n",
+        ));
+    }
+    checks.extend(plan.objects.iter().filter(|object| object.kind == InstallKind::GatewayClass).filter_map(|class| {
+        let there = facts.classes.iter().find(|there| there.name == class.name)?;
+        let name = plan.options.config.file.controller_name();
+        (there.controller_name != name).then(|| {
+            Check::bad(
+                format!("GatewayClass {} is {}'s", there.name, there.controller_name),
+                "choose another name: --gateway-class",
+            )
+        })
+    }));
+    checks
+}
+
+/// Checks that the user has the required RBAC permissions.
+pub(super) fn rights(facts: &Facts, _: &Plan<'_>) -> Vec<Check> {
+    let denied: Vec<String> = by_place(&facts.denied)
+        .into_iter()
+        .map(|((verbs, place), resources)| format!("{verbs} {}{place}", resources.join(", ")))
+        .collect();
+    let mut checks = Vec::new();
+    if !denied.is_empty() {
+        checks.push(Check::bad(
+            format!("you may not {}", denied.join("; ")),
+            "ask an administrator of the cluster, or act as one: --context, --as",
+        ));
+    }
+    if checks.is_empty() && !facts.may_escalate {
+        checks.push(Check::doubtful(
+            "you may make roles only of rights you have yourself",
+            "if the API server refuses one, an administrator of the cluster has to install",
+        ));
+    }
+    checks
+}
+
+/// The denied resources, grouped by verbs and namespace.
+fn by_place(denied: &[Right]) -> BTreeMap<(String, String), Vec<String>> {
+    let mut verbs: BTreeMap<(String, String), Vec<&str>> = BTreeMap::new();
+    for Right { verb, group, resource, namespace } in denied {
+        let resource = if group.is_empty() { (*resource).to_owned() } else { format!("{resource}.{group}") };
+        let place = namespace.as_ref().map(|namespace| format!(" in namespace {namespace}")).unwrap_or_default();
+        verbs.entry((resource, place)).or_default().push(verb);
+    }
+    let mut places: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for ((resource, place), verbs) in verbs {
+        places.entry((verbs.join(", "), place)).or_default().push(resource);
+    }
+    places
+}

@@ -1,0 +1,71 @@
+//! Checks of what an installation would change about the control plane that runs now.
+
+use crate::installation::checks::{Check, Plan};
+use crate::installation::facts::{ControlPlane, Facts};
+use crate::installation::request::Earlier;
+use gateway_shared::install::{CONFIG_MAP, InstallKind, NAME};
+use gateway_shared::names::FLEET_MANAGED_BY;
+
+/// Checks for an image override left over from another version.
+pub(super) fn image(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
+    let namespace = &plan.options.namespace;
+    let there = facts.there.get(&(InstallKind::Deployment, Some(namespace.clone()), NAME.to_owned()));
+    let version = there.and_then(|there| ControlPlane::of(there).version);
+    match (plan.kept_image, version) {
+        (Some(image), Some(version)) if version != plan.options.version => vec![Check::bad(
+            format!("image {image} was named for {version} and would go on to run, called {}", plan.options.version),
+            format!("name the image of {}: --image", plan.options.version),
+        )],
+        _ => Vec::new(),
+    }
+}
+
+/// Checks for a change of namespace mode, which can leave proxies where the agent may no longer manage them.
+pub(super) fn mode(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
+    let namespace = &plan.options.namespace;
+    let config = facts.there.get(&(InstallKind::ConfigMap, Some(namespace.clone()), CONFIG_MAP.to_owned()));
+    let before = Earlier::of(None, config).config_file().file.gateway_namespace_mode();
+    let after = plan.options.config.file.gateway_namespace_mode();
+    let (label, value) = FLEET_MANAGED_BY;
+    match (before, after) {
+        (false, true) if config.is_some() => vec![Check::doubtful(
+            "proxies move into the namespaces of their Gateways, where their Services get other addresses",
+            "have everybody who keeps an address, such as DNS, follow the Gateway's status",
+        )],
+        (true, false) => vec![Check::doubtful(
+            format!(
+                "proxies in the namespaces of their Gateways stay as they are, since the agent may not touch them any \
+                 more; others with other addresses are made in {namespace}"
+            ),
+            format!(
+                "once those serve: kubectl delete deployments,daemonsets,services,configmaps,serviceaccounts,hpa,pdb -A \
+                 -l {label}={value} --field-selector metadata.namespace!={namespace}"
+            ),
+        )],
+        (false, _) | (true, true) => Vec::new(),
+    }
+}
+
+/// What to do about them.
+const ACCEPT: &str = "to go on nevertheless, say --accept-differences";
+
+/// Checks for objects that would fail closed or be partly ignored. They block the installation until the user accepts
+/// that.
+pub(super) fn differences(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
+    let mut checks = Vec::new();
+    for difference in &facts.differences.found {
+        let what = if difference.closes { "would be closed" } else { "would not have its whole effect" };
+        let text = format!("{} {what}: {}", difference.object, difference.words);
+        checks.push(if plan.accept_differences {
+            Check::doubtful(text, "accepted by --accept-differences")
+        } else {
+            Check::bad(text, ACCEPT)
+        });
+    }
+    let unlisted = &facts.differences.unlisted;
+    if !unlisted.is_empty() {
+        let why = format!("you may not list {}", unlisted.join(", "));
+        checks.push(Check::unknown("what would be served otherwise than now", why));
+    }
+    checks
+}
