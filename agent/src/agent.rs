@@ -252,7 +252,6 @@ impl Agent {
     }
 
     /// The status of the Envoys on this host; `None` when the agent doesn't run them.
-    #[must_use]
     pub fn host_status(&self) -> Option<watch::Receiver<HostStatus>> {
         self.host.as_ref().map(Host::status)
     }

@@ -109,7 +109,6 @@ impl Metrics {
     }
 
     /// The metrics in the text format that Prometheus scrapes.
-    #[must_use]
     pub fn encode(&self) -> String {
         let mut text = String::new();
         // Writing to a string does not fail.

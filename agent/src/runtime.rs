@@ -22,7 +22,6 @@ use crate::program::settings::{Settings, Surroundings};
 const CONFIG_POLL: Duration = Duration::from_secs(1);
 
 /// Runs the program: the agent, or under a hidden subcommand a guard of one Envoy.
-#[must_use]
 pub fn main() -> ExitCode {
     let arguments: Vec<_> = std::env::args_os().skip(1).collect();
     let outcome = match arguments.as_slice() {

@@ -128,13 +128,11 @@ impl<'a> Live<'a> {
     }
 
     /// How it is reached.
-    #[must_use]
     pub const fn way(&self) -> &AgentLocation {
         &self.way
     }
 
     /// The default namespace: that of the kubeconfig context.
-    #[must_use]
     pub fn namespace(&self) -> &str {
         &self.namespace
     }

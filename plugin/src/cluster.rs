@@ -78,7 +78,6 @@ impl Cluster {
     }
 
     /// The objects of `resource`: those of `namespace` or, where that is empty, of the whole cluster.
-    #[must_use]
     pub fn objects(&self, resource: &ApiResource, namespace: &str) -> Api<DynamicObject> {
         if namespace.is_empty() {
             Api::all_with(self.client.clone(), resource)
@@ -89,7 +88,6 @@ impl Cluster {
 }
 
 /// Whether a cluster is configured: by flags, by a kubeconfig in a default location, or by running in a pod.
-#[must_use]
 pub fn is_configured(connection: &Connection) -> bool {
     connection.names_a_cluster() || Places::of_process().is_anywhere()
 }
@@ -113,7 +111,6 @@ fn run(work: Pin<&mut dyn Future<Output = ()>>) -> Result<(), Failure> {
 }
 
 /// Turns a failed API server request into a failure. `what` describes the request, such as `list pods in default`.
-#[must_use]
 pub fn refused(what: &str, error: &kube::Error) -> Failure {
     match error {
         kube::Error::Api(status) if status.code == 401 => {
@@ -130,7 +127,6 @@ pub fn refused(what: &str, error: &kube::Error) -> Failure {
 }
 
 /// An error and its causes on one line, without repetitions.
-#[must_use]
 pub fn causes(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();

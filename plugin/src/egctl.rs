@@ -74,7 +74,6 @@ const TYPES: [(&str, &str); 3] = [
 ];
 
 /// Converts an `egctl` command line to ours. Any other is returned unchanged.
-#[must_use]
 pub fn translated(words: Vec<OsString>) -> Translated {
     let text = |index: usize| words.get(index).and_then(|word| word.to_str());
     let is_experimental = matches!(text(1), Some("x" | "experimental"));

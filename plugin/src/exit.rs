@@ -22,7 +22,6 @@ pub enum Exit {
 
 impl Exit {
     /// The number the process ends with.
-    #[must_use]
     pub const fn code(self) -> u8 {
         match self {
             Self::Fine => 0,
@@ -59,7 +58,6 @@ pub enum Failure {
 
 impl Failure {
     /// A failure without hints.
-    #[must_use]
     pub fn new(exit: Exit, message: impl Into<String>) -> Self {
         Self::Told { exit, message: message.into(), hints: Vec::new() }
     }

@@ -79,13 +79,11 @@ impl<'a> DashboardProxy<'a> {
     }
 
     /// The address of the first page.
-    #[must_use]
     pub fn address(&self) -> String {
         format!("http://127.0.0.1:{}/{}/", self.port, self.secret)
     }
 
     /// A one-time URL that redirects to the first page.
-    #[must_use]
     pub fn address_for_once(&self) -> String {
         let once = self.once.lock().map(|once| once.clone()).ok().flatten().unwrap_or_default();
         format!("http://127.0.0.1:{}/{once}", self.port)

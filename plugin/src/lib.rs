@@ -23,7 +23,6 @@ use crate::render::printer::Printer;
 use crate::render::style::{Environment, Style};
 
 /// Runs the command that the process's arguments ask for.
-#[must_use]
 pub fn main() -> Exit {
     let environment = Environment::of_process(stdout().is_terminal());
     run(std::env::args_os().collect(), &environment, &mut stdin().lock(), &mut stdout().lock(), &mut stderr())

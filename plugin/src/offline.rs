@@ -36,7 +36,6 @@ pub struct Offline {
 impl Offline {
     /// The final exit code: `exit`, or `BadInput` if part of a file was invalid. That was reported on stderr, and the
     /// result may be incomplete.
-    #[must_use]
     pub fn exit(&self, exit: Exit) -> Exit {
         if self.sources.faults.is_empty() { exit } else { Exit::BadInput }
     }
@@ -120,7 +119,6 @@ pub struct Configuration {
 impl Configuration {
     /// The settings for rendering a fleet's objects. No control plane runs here, so the shutdown manager's image
     /// defaults to Envoy Gateway's.
-    #[must_use]
     pub fn infra(&self) -> infra::settings::Settings {
         let Self { file, settings } = self;
         infra::settings::Settings {
@@ -134,7 +132,6 @@ impl Configuration {
 }
 
 /// The current time, as a running agent would use it.
-#[must_use]
 pub fn now() -> Option<Timestamp> {
     let seconds = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs();
     Timestamp::from_unix_seconds(i64::try_from(seconds).ok()?)

@@ -81,7 +81,6 @@ impl Default for Config {
 
 impl Config {
     /// The settings from `file`, with the default namespace and DNS domain.
-    #[must_use]
     pub fn new(file: &EnvoyGateway) -> Self {
         let apis = file.extension_apis.clone().unwrap_or_default();
         Self {
@@ -110,7 +109,6 @@ impl Config {
     }
 
     /// The kinds registered by extension servers, without duplicates.
-    #[must_use]
     pub fn extension_kinds(&self) -> Vec<GroupVersionKind> {
         let servers = self.extension_servers.iter();
         let kinds = servers.flat_map(|it| it.filters.iter().chain(&it.backends).chain(&it.policies));

@@ -24,13 +24,11 @@ enum Segment {
 
 impl FieldPath {
     /// The path of a single field.
-    #[must_use]
     pub fn field(name: impl Into<String>) -> Self {
         Self { segments: vec![Segment::Field(name.into())] }
     }
 
     /// The empty path: the object itself.
-    #[must_use]
     pub fn root() -> Self {
         Self::default()
     }
@@ -51,7 +49,6 @@ impl FieldPath {
     }
 
     /// Whether this is the object itself.
-    #[must_use]
     pub fn is_root(&self) -> bool {
         self.segments.is_empty()
     }
@@ -111,7 +108,6 @@ pub struct Origin {
 
 impl Diagnostic {
     /// A fault at `path`.
-    #[must_use]
     pub fn new(path: FieldPath, reason: &'static str, message: impl Into<String>) -> Self {
         Self { path, reason, message: message.into(), origin: None, remedy: None }
     }
@@ -131,7 +127,6 @@ impl Diagnostic {
     }
 
     /// Whether it only means that external data hasn't been fetched yet.
-    #[must_use]
     pub fn is_open(&self) -> bool {
         self.remedy.as_deref() == Some(&Remedy::Ask)
     }

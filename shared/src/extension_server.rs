@@ -33,13 +33,11 @@ pub struct ExtensionServer {
 
 impl ExtensionServer {
     /// Whether it handles a kind as a route filter or a backend.
-    #[must_use]
     pub fn is_referred_to(&self, group: &str, kind: &str) -> bool {
         self.filters.iter().chain(&self.backends).any(|known| known.group == group && known.kind == kind)
     }
 
     /// Whether it handles a kind as a policy.
-    #[must_use]
     pub fn has_policies(&self, (group, kind): (&str, &str)) -> bool {
         self.policies.iter().any(|known| known.group == group && known.kind == kind)
     }
@@ -99,7 +97,6 @@ pub struct QuestionId(u128);
 
 impl Question {
     /// Its ID.
-    #[must_use]
     pub fn id(&self) -> QuestionId {
         let Self { server, hook, about: _, request } = self;
         let mut hash = Xxh3::new();
@@ -116,7 +113,6 @@ impl Question {
 pub type Questions = BTreeMap<QuestionId, Arc<Question>>;
 
 /// The method of the server's gRPC API that is called for `hook`.
-#[must_use]
 pub const fn method(hook: Hook) -> &'static str {
     match hook {
         Hook::VirtualHost => "PostVirtualHostModify",

@@ -37,7 +37,6 @@ pub const FLEET_LABELS: [(&str, &str); 3] = [FLEET_COMPONENT, FLEET_MANAGED_BY, 
 
 /// The name of the objects of the fleet `name` in the control plane's namespace, as in Envoy Gateway: at most 48
 /// characters of the name, and eight digits of its hash.
-#[must_use]
 pub fn fleet_object(name: &str) -> String {
     format!("envoy-{}", hashed(name, 48))
 }
@@ -53,7 +52,6 @@ fn hashed(name: &str, length: usize) -> String {
 }
 
 /// The first bytes of the hash of `content`, in hexadecimal.
-#[must_use]
 pub fn hash(content: &[u8], bytes: usize) -> String {
     digest(&SHA256, content).as_ref().iter().take(bytes).map(|byte| format!("{byte:02x}")).collect()
 }

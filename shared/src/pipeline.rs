@@ -27,7 +27,6 @@ pub struct Outcome {
 
 impl Outcome {
     /// The results of translating the IR to xDS: patch results and rejected route rules.
-    #[must_use]
     pub fn served(&self) -> Served {
         let problems = self.snapshots.values().flat_map(|snapshot| snapshot.problems.iter());
         let refused = problems.filter(|problem| problem.object.contains("route/"));
@@ -63,7 +62,6 @@ pub struct Snapshot {
 
 impl Snapshot {
     /// Why this snapshot doesn't reflect the current objects, if it doesn't.
-    #[must_use]
     pub fn why_older(&self) -> Option<String> {
         let faults = |held: &HeldBack| held.faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
         self.held_back.as_ref().map(faults).or_else(|| self.without.as_deref().map(str::to_owned))

@@ -33,19 +33,16 @@ struct Inner {
 
 impl ReadError {
     /// serde's error message.
-    #[must_use]
     pub fn message(&self) -> &str {
         &self.0.message
     }
 
     /// The path of the invalid field.
-    #[must_use]
     pub fn steps(&self) -> &[Step] {
         self.0.steps.as_deref().unwrap_or_default()
     }
 
     /// The path as text, such as `spec.rules[1].matches[0]`; empty for the root.
-    #[must_use]
     pub fn path(&self) -> String {
         path(self.steps())
     }
@@ -84,7 +81,6 @@ impl serde::de::Error for ReadError {
 }
 
 /// Formats a field path.
-#[must_use]
 pub fn path(steps: &[Step]) -> String {
     steps.iter().fold(String::new(), |path, step| match step {
         Step::Item(index) => format!("{path}[{index}]"),

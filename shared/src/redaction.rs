@@ -115,7 +115,6 @@ fn is_secret(name: &str) -> bool {
 }
 
 /// `text` without passwords in URLs, bearer tokens, private keys in PEM form, and private parts of JSON web keys.
-#[must_use]
 pub fn text(text: &str) -> String {
     if text.contains("\"keys\"")
         && let Ok(mut keys) = serde_json::from_str::<Value>(text)
@@ -145,7 +144,6 @@ pub fn text(text: &str) -> String {
 
 /// Redacts a proxy's log like any text, and also URL queries. `debug` and `trace` lines and crash dumps are dropped,
 /// because they contain whole requests.
-#[must_use]
 pub fn proxy_log(log: &str) -> String {
     let (mut covered, mut is_verbose) = (String::new(), false);
     for line in log.lines() {

@@ -89,19 +89,16 @@ impl Agent {
     ///
     /// # Panics
     /// Never: it has been given an address.
-    #[must_use]
     pub const fn xds(&self) -> SocketAddr {
         self.agent.addresses.xds.expect("an address")
     }
 
     /// What it serves, to be published into by a test that wants a resource no translation gives.
-    #[must_use]
     pub const fn snapshots(&self) -> &SnapshotCache {
         &self.agent.snapshots
     }
 
     /// What proxies were delivered.
-    #[must_use]
     pub const fn ledger(&self) -> &Ledger {
         &self.agent.ledger
     }
@@ -110,13 +107,11 @@ impl Agent {
     ///
     /// # Panics
     /// Never: the first one has been waited for.
-    #[must_use]
     pub fn translated(&self) -> Arc<Translated> {
         self.agent.latest.borrow().clone().expect("the first translation has been waited for")
     }
 
     /// The status that object gets now; null where it gets none.
-    #[must_use]
     pub fn status(&self, kind: &str, name: &str) -> Value {
         let Translated { outcome, .. } = &*self.translated();
         let statuses = object_statuses(&outcome.resources, &self.config, &outcome.translation, None, &outcome.served());
@@ -140,7 +135,6 @@ impl Agent {
     ///
     /// # Panics
     /// Never: it has been given an address.
-    #[must_use]
     pub fn api(&self) -> String {
         format!("http://{}", self.agent.addresses.api.expect("an address"))
     }
@@ -159,7 +153,6 @@ impl Agent {
     }
 
     /// A client of the fleet `ir_key`.
-    #[must_use]
     pub fn client(&self, ir_key: &str) -> XdsClient {
         XdsClient::connect(self.xds(), ir_key)
     }
@@ -191,7 +184,6 @@ pub async fn served(documents: &[&str]) -> ProxyConfig {
 }
 
 /// The configuration file of an agent that reads this folder; `infrastructure` is one more member of `custom`, if any.
-#[must_use]
 pub fn configuration(folder: &Path, infrastructure: &str) -> String {
     format!(
         "apiVersion: gateway.envoyproxy.io/v1alpha1

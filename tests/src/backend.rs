@@ -62,7 +62,6 @@ impl Backend {
     }
 
     /// How many requests it has been asked.
-    #[must_use]
     pub fn served(&self) -> usize {
         self.served.load(Ordering::SeqCst)
     }

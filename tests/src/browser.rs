@@ -19,7 +19,6 @@ const NAMES: [&str; 4] = ["chromium", "chromium-browser", "google-chrome", "goog
 
 /// The browser: `CHROMIUM_BINARY`, or the first on `PATH`. Where there is none, one line on stderr says so and the test has to be
 /// skipped.
-#[must_use]
 pub fn binary() -> Option<PathBuf> {
     if let Some(named) = std::env::var_os("CHROMIUM_BINARY") {
         return Some(PathBuf::from(named));
@@ -53,7 +52,6 @@ impl Browser {
     ///
     /// # Panics
     /// When it can't be started.
-    #[must_use]
     pub fn start(program: &std::path::Path) -> Self {
         let profile = tempfile::tempdir().expect("a folder for its profile");
         // It talks on the descriptors 3 and 4, which are our pipes.

@@ -37,7 +37,6 @@ impl Authority {
     ///
     /// # Panics
     /// When no key can be made.
-    #[must_use]
     pub fn new() -> Self {
         let mut params = CertificateParams::new(Vec::new()).expect("no names are good names");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -51,7 +50,6 @@ impl Authority {
     ///
     /// # Panics
     /// When `host` is no host name.
-    #[must_use]
     pub fn certificate(&self, host: &str) -> Pair {
         self.sign(params(host))
     }
@@ -60,7 +58,6 @@ impl Authority {
     ///
     /// # Panics
     /// When `host` is no host name.
-    #[must_use]
     pub fn expired(&self, host: &str) -> Pair {
         let mut params = params(host);
         params.not_before = rcgen::date_time_ymd(2001, 1, 1);
@@ -75,7 +72,6 @@ impl Authority {
     }
 
     /// The authority's own certificate, as PEM.
-    #[must_use]
     pub fn certificate_of_its_own(&self) -> String {
         self.issuer.pem()
     }
@@ -84,7 +80,6 @@ impl Authority {
     ///
     /// # Panics
     /// When the authority can't sign it.
-    #[must_use]
     pub fn revoked(&self, hosts: &[&str]) -> String {
         let revoked = |host: &&str| RevokedCertParams {
             serial_number: number(host),
@@ -121,7 +116,6 @@ impl Authority {
     ///
     /// # Panics
     /// When the authority's own certificate can't be read.
-    #[must_use]
     pub fn client_config(&self) -> Arc<ClientConfig> {
         Arc::new(self.client(ALL_VERSIONS).with_no_client_auth())
     }
@@ -130,7 +124,6 @@ impl Authority {
     ///
     /// # Panics
     /// When the authority's own certificate can't be read.
-    #[must_use]
     pub fn client_speaking(&self, version: &'static SupportedProtocolVersion) -> Arc<ClientConfig> {
         Arc::new(self.client(&[version]).with_no_client_auth())
     }
@@ -139,7 +132,6 @@ impl Authority {
     ///
     /// # Panics
     /// When the authority's own certificate or this one can't be read.
-    #[must_use]
     pub fn client_showing(&self, pair: &Pair) -> Arc<ClientConfig> {
         let (chain, key) = pair.read();
         Arc::new(self.client(ALL_VERSIONS).with_client_auth_cert(chain, key).expect("they belong together"))
@@ -169,7 +161,6 @@ impl Pair {
     ///
     /// # Panics
     /// When certificate or key can't be read.
-    #[must_use]
     pub fn server_config(&self, clients: Option<&Authority>) -> Arc<ServerConfig> {
         let provider = Arc::new(tokio_rustls::rustls::crypto::ring::default_provider());
         let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
@@ -218,7 +209,6 @@ impl Default for Authority {
 }
 
 /// The ConfigMap `namespace/name` with the certificate of this authority, for those who have to trust it.
-#[must_use]
 pub fn config_map(namespace: &str, name: &str, authority: &Authority) -> String {
     let own = authority.certificate_of_its_own();
     let indented: String = own.lines().map(|line| format!("    {line}\n")).collect();
@@ -228,7 +218,6 @@ pub fn config_map(namespace: &str, name: &str, authority: &Authority) -> String 
 }
 
 /// The Secret `namespace/name` with this pair.
-#[must_use]
 pub fn secret(namespace: &str, name: &str, pair: &Pair) -> String {
     let indented = |text: &str| text.lines().map(|line| format!("    {line}\n")).collect::<String>();
     format!(

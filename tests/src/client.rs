@@ -45,7 +45,6 @@ pub struct Answer {
 ///
 /// # Panics
 /// When `url` has no path.
-#[must_use]
 pub fn get(url: &str) -> Ask {
     let at = url.find('/').expect("a URL is host/path");
     let (host, path) = url.split_at(at);
@@ -110,7 +109,6 @@ impl Ask {
 }
 
 /// That port on loopback.
-#[must_use]
 pub fn loopback(port: u16) -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], port))
 }
@@ -194,7 +192,6 @@ impl Connection {
     }
 
     /// Whether the other side has closed it, so that no request may be sent on it any more.
-    #[must_use]
     pub fn is_closed(&self) -> bool {
         self.sender.is_closed()
     }
@@ -230,27 +227,23 @@ impl Connection {
 
 impl Answer {
     /// The first value of a header (name in lower case).
-    #[must_use]
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(found, _)| found == name).map(|(_, value)| value.as_str())
     }
 
     /// One thing the backend says it was asked (see [`crate::echo::serve`]); null where no backend of ours answered.
-    #[must_use]
     pub fn asked(&self, what: &str) -> Value {
         let echo: Value = serde_json::from_str(&self.body).unwrap_or_default();
         echo.get(what).cloned().unwrap_or_default()
     }
 
     /// Which backend answered, or which pod of the conformance suite's echo server; empty for neither.
-    #[must_use]
     pub fn backend(&self) -> String {
         let named = self.asked("backend").as_str().map(str::to_owned);
         named.or_else(|| Some(self.asked("pod").as_str()?.to_owned())).unwrap_or_default()
     }
 
     /// A header as the backend saw it, values joined by a comma; `None` where it saw none.
-    #[must_use]
     pub fn seen_header(&self, name: &str) -> Option<String> {
         let headers = self.asked("headers");
         let values = headers.get(name)?.as_array()?.iter().filter_map(Value::as_str);

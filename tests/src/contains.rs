@@ -6,7 +6,6 @@ use serde_json::Value;
 ///
 /// An object may have more members than expected, a list has as many as expected and in that order. `null` means that
 /// the member is absent.
-#[must_use]
 pub fn difference(actual: &Value, expected: &Value) -> Option<String> {
     at("", actual, expected)
 }

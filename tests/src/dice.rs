@@ -6,7 +6,6 @@ pub struct Dice(u64);
 
 impl Dice {
     /// One for `seed`.
-    #[must_use]
     pub const fn new(seed: u64) -> Self {
         // From nothing comes nothing.
         Self(seed ^ 0x9e37_79b9_7f4a_7c15)

@@ -12,7 +12,6 @@ use tokio::process::{Child, Command};
 /// The Envoy program: `ENVOY_BINARY`, or `.envoy/envoy` in the root of the repository, where `hack/get-envoy.sh` puts it.
 ///
 /// Where there is none, one line on stderr says so and the test has to be skipped.
-#[must_use]
 pub fn binary() -> Option<PathBuf> {
     let found = match std::env::var_os("ENVOY_BINARY") {
         Some(path) => PathBuf::from(path),
@@ -30,7 +29,6 @@ pub fn binary() -> Option<PathBuf> {
 ///
 /// # Panics
 /// When there is none.
-#[must_use]
 pub fn free_port() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     // Processes begin at different places; a thousand ports are enough for one.
@@ -53,7 +51,6 @@ impl Envoy {
     ///
     /// # Panics
     /// When it can't be started.
-    #[must_use]
     pub fn start(program: &Path, ir_key: &str, xds: SocketAddr) -> Self {
         Self::spawn(Command::new(program), ir_key, &Options::on_this_host(xds.ip().to_string(), xds.port()))
     }
@@ -62,7 +59,6 @@ impl Envoy {
     ///
     /// # Panics
     /// When it can't be started.
-    #[must_use]
     pub fn start_in_zone(program: &Path, ir_key: &str, xds: SocketAddr, zone: &str) -> Self {
         let options = Options::on_this_host(xds.ip().to_string(), xds.port());
         let (local_cluster, zone) = (Some(ir_key.to_owned()), Some(zone.to_owned()));
@@ -74,7 +70,6 @@ impl Envoy {
     ///
     /// # Panics
     /// When it can't be started, or nobody may have networks of their own here.
-    #[must_use]
     pub fn start_alone(program: &Path, ir_key: &str, xds: &Path) -> Self {
         let mut alone = Command::new("unshare");
         if !rustix::process::geteuid().is_root() {
@@ -118,7 +113,6 @@ impl Envoy {
     }
 
     /// What it has logged.
-    #[must_use]
     pub fn log(&self) -> String {
         // Where it ends by a fault, it writes more than text.
         let log = std::fs::read(self.directory.path().join("envoy.log")).unwrap_or_default();

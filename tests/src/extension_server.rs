@@ -83,7 +83,6 @@ impl ExtensionServer {
     ///
     /// # Panics
     /// When the socket can't be made.
-    #[must_use]
     pub fn on_socket(path: &std::path::Path) -> Self {
         let listener = UnixListener::bind(path).expect("the socket can be made");
         let incoming = UnixListenerStream::new(listener);
@@ -123,7 +122,6 @@ impl ExtensionServer {
     ///
     /// # Panics
     /// When it is on a socket.
-    #[must_use]
     pub const fn port(&self) -> u16 {
         self.address.expect("it listens on a port").port()
     }
@@ -134,7 +132,6 @@ impl ExtensionServer {
     }
 
     /// What it was asked since the last time, in order: the hook, and with how many objects.
-    #[must_use]
     pub fn take_asked(&self) -> Vec<String> {
         std::mem::take(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner).asked)
     }

@@ -60,7 +60,6 @@ impl GrpcServices {
     }
 
     /// How often one of them was called.
-    #[must_use]
     pub fn called(&self) -> usize {
         self.called.load(Ordering::SeqCst)
     }

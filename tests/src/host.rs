@@ -26,7 +26,6 @@ impl Host {
     ///
     /// # Panics
     /// When it can't be started.
-    #[must_use]
     pub fn start(program: &str, envoy: &Path, documents: &[&str]) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         std::fs::create_dir(directory.path().join("objects")).expect("a folder for the objects");
@@ -50,13 +49,11 @@ impl Host {
     }
 
     /// Its folder of objects.
-    #[must_use]
     pub fn objects(&self) -> PathBuf {
         self.directory.path().join("objects")
     }
 
     /// Its configuration file.
-    #[must_use]
     pub fn configuration(&self) -> PathBuf {
         self.directory.path().join("envoy-gateway.yaml")
     }
@@ -100,13 +97,11 @@ impl Host {
     }
 
     /// Where its API answers.
-    #[must_use]
     pub fn api(&self) -> String {
         format!("unix:{}", self.state().join(HOST_API_SOCKET).display())
     }
 
     /// Its state directory.
-    #[must_use]
     pub fn state(&self) -> PathBuf {
         self.directory.path().join("state")
     }
@@ -120,7 +115,6 @@ impl Host {
     }
 
     /// What the agent has logged.
-    #[must_use]
     pub fn log(&self) -> String {
         std::fs::read_to_string(self.directory.path().join("agent.log")).unwrap_or_default()
     }

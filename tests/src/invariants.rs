@@ -13,7 +13,6 @@ use serde_json::Value;
 const ELSEWHERE: [&str; 4] = ["xds_cluster", "wasm_cluster", "prometheus_stats", "invalid-backend-cluster"];
 
 /// What is wrong with `table`, one sentence each.
-#[must_use]
 pub fn broken(table: &Table) -> Vec<String> {
     let of = |kind: ResourceType| -> Vec<(String, Value)> {
         let resources = table.of(kind).iter();

@@ -54,7 +54,6 @@ impl Judge {
     ///
     /// # Panics
     /// When it can't be started.
-    #[must_use]
     pub fn start(program: &Path) -> Self {
         let socket = tempfile::tempdir().expect("a temporary directory");
         let connections =

@@ -32,13 +32,11 @@ pub struct Tally {
 
 impl Load {
     /// Starts `workers` that ask the Envoy on `port` of loopback.
-    #[must_use]
     pub fn start(workers: usize, port: u16, ask: &Ask) -> Self {
         Self::on(workers, loopback(port), ask)
     }
 
     /// Starts `workers` that ask whoever is at `address`.
-    #[must_use]
     pub fn on(workers: usize, address: SocketAddr, ask: &Ask) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let answered = Arc::new(AtomicUsize::new(0));
@@ -49,7 +47,6 @@ impl Load {
     }
 
     /// How many requests have been answered with 200 so far.
-    #[must_use]
     pub fn answered(&self) -> usize {
         self.answered.load(Ordering::SeqCst)
     }
@@ -74,7 +71,6 @@ impl Load {
 
 impl Tally {
     /// How many requests were sent.
-    #[must_use]
     pub fn total(&self) -> usize {
         self.answered.values().sum::<usize>() + self.failed.len()
     }

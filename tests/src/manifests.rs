@@ -26,7 +26,6 @@ metadata: {name: shop, labels: {team: shop}}
 ";
 
 /// The Service `namespace/name` (port 80) with endpoints at these addresses.
-#[must_use]
 pub fn service(namespace: &str, name: &str, endpoints: &[(&str, u16)]) -> String {
     let mut text = format!(
         "
@@ -55,7 +54,6 @@ endpoints: [{{addresses: [{address}], conditions: {{ready: true}}}}]
 }
 
 /// The HTTPRoute `shop/name` on the Gateway `infra/edge`, with `spec` (YAML members, indented by two) below its parent.
-#[must_use]
 pub fn http_route(name: &str, spec: &str) -> String {
     format!(
         "
@@ -70,7 +68,6 @@ spec:
 }
 
 /// These documents as one file.
-#[must_use]
 pub fn file(documents: &[&str]) -> String {
     documents.join("\n---\n")
 }

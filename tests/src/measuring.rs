@@ -10,7 +10,6 @@ pub const FRAME: [&str; 3] = [
 ];
 
 /// An HTTPRoute with a host name and a Service of its own, which sets a header to `value`.
-#[must_use]
 pub fn route(index: usize, value: &str) -> String {
     format!(
         r#"{{"apiVersion":"gateway.networking.k8s.io/v1","kind":"HTTPRoute","metadata":{{"name":"r{index}","namespace":"bench"}},"spec":{{"parentRefs":[{{"name":"edge"}}],"hostnames":["r{index}.example.com"],"rules":[{{"matches":[{{"path":{{"type":"PathPrefix","value":"/"}}}}],"filters":[{{"type":"ResponseHeaderModifier","responseHeaderModifier":{{"set":[{{"name":"x-bench","value":"{value}"}}]}}}}],"backendRefs":[{{"name":"s{index}","port":3000}}]}}]}}}}"#
@@ -18,7 +17,6 @@ pub fn route(index: usize, value: &str) -> String {
 }
 
 /// The Service of that route.
-#[must_use]
 pub fn service(index: usize) -> String {
     format!(
         r#"{{"apiVersion":"v1","kind":"Service","metadata":{{"name":"s{index}","namespace":"bench"}},"spec":{{"clusterIP":"10.0.0.1","ports":[{{"name":"http","port":3000,"targetPort":3000,"protocol":"TCP"}}]}}}}"#
@@ -26,7 +24,6 @@ pub fn service(index: usize) -> String {
 }
 
 /// Its two endpoints, one of which is another in each `round`.
-#[must_use]
 pub fn slice(index: usize, round: usize) -> String {
     let (a, b, c) = (index / 65_536 % 256, index / 256 % 256, index % 256);
     let last = round % 250;
@@ -36,14 +33,12 @@ pub fn slice(index: usize, round: usize) -> String {
 }
 
 /// The time in the middle.
-#[must_use]
 pub fn median(times: &mut [Duration]) -> Duration {
     times.sort_unstable();
     times.get(times.len() / 2).copied().unwrap_or_default()
 }
 
 /// A time in milliseconds.
-#[must_use]
 pub fn millis(time: Duration) -> f64 {
     time.as_secs_f64() * 1e3
 }

@@ -107,7 +107,6 @@ fn error() -> String {
 }
 
 /// The folder of the catalogue.
-#[must_use]
 pub fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("mistakes")
 }
@@ -116,7 +115,6 @@ pub fn folder() -> PathBuf {
 ///
 /// # Panics
 /// When a file isn't a case: the message says which and why.
-#[must_use]
 pub fn all(authority: &Authority) -> Vec<Case> {
     let words = Words::new(authority);
     let read = |path: &Path| std::fs::read_to_string(path).unwrap_or_else(|why| panic!("{}: {why}", path.display()));
@@ -146,7 +144,6 @@ impl Case {
     }
 
     /// The line (from 1) that the answer has to name, if the mistake stands on one.
-    #[must_use]
     pub fn line(&self) -> Option<usize> {
         let at = match (&self.head.answer.line, &self.head.edit) {
             (Some(line), _) => self.broken.find(line.as_str())?,
@@ -159,7 +156,6 @@ impl Case {
     }
 
     /// Whether the mistake is one in the configuration of the control plane.
-    #[must_use]
     pub fn is_of_the_configuration(&self) -> bool {
         split_configuration(&self.good).0.is_some()
     }
@@ -207,7 +203,6 @@ fn changed(text: &str, changes: &[(String, String)]) -> String {
 }
 
 /// The configuration of the control plane that is among `manifests`, and the others.
-#[must_use]
 pub fn split_configuration(manifests: &str) -> (Option<&str>, String) {
     let is_configuration = |document: &&str| document.contains("kind: EnvoyGateway\n");
     let (found, others): (Vec<&str>, Vec<&str>) = documents(manifests).partition(is_configuration);

@@ -7,7 +7,6 @@ pub const CLIENT_TRAFFIC_SPECS: &str = include_str!("../full-policies/client-tra
 
 /// What these policies refer to when they stand in the namespace `infra`: certificates of `authority`, and its list of revoked ones,
 /// which are those for `revoked`. And the Secret `infra/shop` for a listener `shop.example.com`.
-#[must_use]
 pub fn referred_to(authority: &Authority, revoked: &[&str]) -> String {
     let indented = |text: String| text.lines().map(|line| format!("    {line}\n")).collect::<String>();
     let (certificate, revoked) = (indented(authority.certificate_of_its_own()), indented(authority.revoked(revoked)));

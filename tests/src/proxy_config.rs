@@ -15,13 +15,11 @@ pub struct ProxyConfig {
 
 impl ProxyConfig {
     /// What a client has.
-    #[must_use]
     pub const fn new(received: Received) -> Self {
         Self { received }
     }
 
     /// The names of all resources of one type, in order; those of route configurations without their marks.
-    #[must_use]
     pub fn names(&self, kind: ResourceType) -> Vec<&str> {
         self.received.of(kind).map(|(name, _)| plain_name(name)).collect()
     }
@@ -30,7 +28,6 @@ impl ProxyConfig {
     ///
     /// # Panics
     /// When there is none.
-    #[must_use]
     #[track_caller]
     pub fn resource(&self, kind: ResourceType, name: &str) -> &Value {
         match self.received.get(kind, name) {
@@ -40,7 +37,6 @@ impl ProxyConfig {
     }
 
     /// The names of the listeners of Gateways, in order; every proxy has one more, for readiness probes.
-    #[must_use]
     pub fn listeners(&self) -> Vec<&str> {
         self.names(ResourceType::Listener)
             .into_iter()
@@ -49,21 +45,18 @@ impl ProxyConfig {
     }
 
     /// The listener of this name.
-    #[must_use]
     #[track_caller]
     pub fn listener(&self, name: &str) -> &Value {
         self.resource(ResourceType::Listener, name)
     }
 
     /// The cluster of this name.
-    #[must_use]
     #[track_caller]
     pub fn cluster(&self, name: &str) -> &Value {
         self.resource(ResourceType::Cluster, name)
     }
 
     /// The addresses of a cluster's endpoints, as `address:port`, in order.
-    #[must_use]
     #[track_caller]
     pub fn endpoints(&self, cluster: &str) -> Vec<String> {
         let assignment = match self.received.get(ResourceType::Endpoints, cluster) {
@@ -87,7 +80,6 @@ impl ProxyConfig {
     ///
     /// # Panics
     /// When no virtual host has it, or more than one.
-    #[must_use]
     #[track_caller]
     pub fn routes(&self, domain: &str) -> &[Value] {
         let found: Vec<&Value> = self
@@ -106,7 +98,6 @@ impl ProxyConfig {
     ///
     /// # Panics
     /// When it has none or several.
-    #[must_use]
     #[track_caller]
     pub fn route(&self, domain: &str) -> &Value {
         match self.routes(domain) {
@@ -140,7 +131,6 @@ impl ProxyConfig {
     }
 
     /// The domains of all virtual hosts, as `route configuration: domain`.
-    #[must_use]
     pub fn domains(&self) -> Vec<String> {
         let mut found = Vec::new();
         for (name, configuration) in self.received.of(ResourceType::Route) {

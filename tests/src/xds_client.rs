@@ -57,13 +57,11 @@ impl Received {
     }
 
     /// One resource.
-    #[must_use]
     pub fn get(&self, kind: ResourceType, name: &str) -> Option<&Value> {
         self.resources.get(&kind)?.get(name).map(|(_, value)| &**value)
     }
 
     /// Whether this is all of `table`, and nothing else.
-    #[must_use]
     pub fn is(&self, table: &Table) -> bool {
         ResourceType::ALL.iter().all(|kind| {
             let has = self.resources.get(kind).into_iter().flatten();
@@ -77,13 +75,11 @@ impl Received {
 
 impl XdsClient {
     /// Connects as a proxy of the fleet `ir_key`, which takes everything.
-    #[must_use]
     pub fn connect(server: SocketAddr, ir_key: &str) -> Self {
         Self::refusing(server, ir_key, |_| None)
     }
 
     /// The same, but it refuses some resources, and then keeps what it had.
-    #[must_use]
     pub fn refusing(server: SocketAddr, ir_key: &str, refuses: Refuses) -> Self {
         let (sender, received) = watch::channel(Received::default());
         let cluster = ir_key.to_owned();

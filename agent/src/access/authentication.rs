@@ -56,7 +56,6 @@ impl std::fmt::Debug for Callers {
 
 impl Callers {
     /// Reviews tokens with the API server of `client`.
-    #[must_use]
     pub fn new(client: Client) -> Self {
         Self { client, remembered: Arc::default() }
     }

@@ -62,7 +62,6 @@ pub enum Visitor {
 
 impl Access {
     /// Authenticates and authorizes with the API server of `client`.
-    #[must_use]
     pub fn checked(client: &Client) -> Self {
         Self::Checked { callers: Callers::new(client.clone()), rights: Rights::by_api_server(client.clone()) }
     }

@@ -46,13 +46,11 @@ pub struct Right {
 
 impl Right {
     /// To read one object.
-    #[must_use]
     pub fn get(kind: Kind, namespace: &str, name: &str) -> Self {
         Self::to("get", kind.row(), namespace, name)
     }
 
     /// `verb` on one object of any kind or, if `name` is empty, on all objects in the namespace.
-    #[must_use]
     pub fn to(verb: &'static str, kind: ObjectKind, namespace: &str, name: &str) -> Self {
         let key = ObjectKey::new(namespace, name);
         let (group, resource, name) = match of_extension_key(&key).filter(|_| kind == ObjectKind::Extension) {
@@ -73,26 +71,22 @@ impl Right {
     }
 
     /// To change one object.
-    #[must_use]
     pub fn update(kind: Kind, namespace: &str, name: &str) -> Self {
         Self { verb: "update", ..Self::get(kind, namespace, name) }
     }
 
     /// To read all objects of a kind, in one namespace or (where it is empty) in all.
-    #[must_use]
     pub fn list(kind: Kind, namespace: &str) -> Self {
         Self::list_of((kind.group(), kind.plural()), namespace)
     }
 
     /// To read all objects of a resource (API group and plural), in one namespace or (where it is empty) in all.
-    #[must_use]
     pub fn list_of((group, resource): (&'static str, &'static str), namespace: &str) -> Self {
         let (group, resource) = (group.into(), resource.into());
         Self { verb: "list", group, resource, namespace: namespace.to_owned(), name: String::new() }
     }
 
     /// To list all Secrets of the cluster. Seeing the full xDS configuration is equivalent to that.
-    #[must_use]
     pub fn every_secret() -> Self {
         Self::list_of(("", "secrets"), "")
     }
@@ -140,13 +134,11 @@ impl fmt::Debug for Rights {
 
 impl Rights {
     /// Authorizes with `review`.
-    #[must_use]
     pub fn new(review: Arc<Review>) -> Self {
         Self { review, remembered: Arc::default() }
     }
 
     /// Authorizes with the API server of `client`.
-    #[must_use]
     pub fn by_api_server(client: Client) -> Self {
         Self::new(Arc::new(move |caller, right| {
             let client = client.clone();

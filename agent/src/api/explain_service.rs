@@ -90,7 +90,6 @@ impl Moment {
 
 impl ExplainService {
     /// The service as a tonic server.
-    #[must_use]
     pub fn into_server(self) -> AgentServer<Self> {
         AgentServer::new(self).max_decoding_message_size(REQUEST_LIMIT)
     }

@@ -37,7 +37,6 @@ impl fmt::Debug for Previews {
 
 impl Previews {
     /// Previews of an agent that translates with `config` and `cache`.
-    #[must_use]
     pub fn new(config: Arc<Config>, cache: SharedCache, client: Option<Client>) -> Self {
         Self { config, cache, client, room: Arc::new(Semaphore::new(1)) }
     }

@@ -36,7 +36,6 @@ impl Holder {
     pub const ALL: [Self; 3] = [Self::Server, Self::Proxy, Self::RateLimit];
 
     /// The name of the Secret with the holder's certificate, as in Envoy Gateway.
-    #[must_use]
     pub const fn secret(self) -> &'static str {
         match self {
             Self::Server => SERVICE,
@@ -66,7 +65,6 @@ pub struct Place {
 
 impl Place {
     /// The DNS names of `holder`.
-    #[must_use]
     pub fn names(&self, holder: Holder) -> Vec<String> {
         let Self { namespace, dns_domain, local } = self;
         let mut names = match holder {
@@ -130,7 +128,6 @@ impl GeneratedCertificates {
     }
 
     /// The certificate and key of `holder`.
-    #[must_use]
     pub const fn pair(&self, holder: Holder) -> &Pair {
         match holder {
             Holder::Server => &self.server,

@@ -19,7 +19,6 @@ pub struct Folder {
 
 impl Folder {
     /// The existing certificates. Unreadable files count as missing.
-    #[must_use]
     pub fn read(&self) -> Existing {
         let read = |holder: Holder| Some((holder, Material::read(&self.path.join(holder.secret())).ok()?));
         Existing {

@@ -54,7 +54,6 @@ pub fn inspect(material: &Material, holder: Holder, now: SystemTime) -> Result<V
 }
 
 /// The whole days between two times, as text such as "3 days".
-#[must_use]
 pub fn days(later: SystemTime, earlier: SystemTime) -> String {
     let days = later.duration_since(earlier).unwrap_or_default().as_secs() / (24 * 3600);
     if days == 1 { "1 day".to_owned() } else { format!("{days} days") }

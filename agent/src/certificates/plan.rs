@@ -63,7 +63,6 @@ pub enum State {
 }
 
 /// Plans the writes. With `overwrite`, valid certificates are replaced too.
-#[must_use]
 pub fn plan(existing: &Existing, fresh: &GeneratedCertificates, overwrite: bool, now: SystemTime) -> Plan {
     let mut sound: BTreeMap<Holder, ValidCertificate> = BTreeMap::new();
     let mut create = Vec::new();

@@ -139,13 +139,11 @@ impl ClusterSettings {
     }
 
     /// What is watched.
-    #[must_use]
     pub fn watch(&self) -> WatchSettings {
         WatchSettings { file: Arc::clone(&self.file), controller_namespace: self.controller_namespace.clone() }
     }
 
     /// The settings for rendering fleet objects.
-    #[must_use]
     pub fn infra(&self) -> infra::settings::Settings {
         infra::settings::Settings {
             file: Arc::clone(&self.file),

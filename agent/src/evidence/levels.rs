@@ -31,7 +31,6 @@ pub struct Changes {
 
 impl Changes {
     /// Starts with no overrides. They are also reverted on `stop`; shutdown waits for `tasks`.
-    #[must_use]
     pub fn new(tasks: TaskTracker, stop: CancellationToken) -> Self {
         Self { pending: Arc::default(), tasks, stop }
     }
@@ -94,7 +93,6 @@ impl Changes {
     }
 
     /// The seconds until a proxy's override is reverted.
-    #[must_use]
     pub fn left(&self, ir_key: &Arc<str>, proxy: &str) -> Option<u64> {
         let pending = self.lock();
         let of = |proxy: &str| pending.get(&(Arc::clone(ir_key), proxy.to_owned()));
@@ -113,7 +111,6 @@ fn one(proxy: &str) -> Option<&str> {
 }
 
 /// The configured log levels of a fleet's proxies, without overrides.
-#[must_use]
 pub fn configured_of(outcome: &Outcome, ir_key: &str) -> BTreeMap<String, String> {
     let infra = outcome.translation.infra().find(|(key, _)| ***key == *ir_key).map(|(_, infra)| infra);
     let proxy = infra.and_then(|infra| infra.proxy.as_ref()?.config.as_ref());

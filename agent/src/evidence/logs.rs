@@ -38,7 +38,6 @@ pub struct LogFile {
 
 impl EvidenceSources {
     /// The pods of a fleet; `None` where its proxies run on this host.
-    #[must_use]
     pub fn pods_of(&self, outcome: &Outcome, ir_key: &str) -> Option<Pods> {
         let namespace = self.pods.as_ref()?.namespace_of(outcome, ir_key)?;
         let (_, infra) = outcome.translation.infra().find(|(key, _)| ***key == *ir_key)?;

@@ -72,7 +72,6 @@ pub struct EvidenceSources {
 
 impl EvidenceSources {
     /// The sources of an agent that starts now, without access to a cluster.
-    #[must_use]
     pub fn new(cache: SnapshotCache, ledger: Ledger, host: Option<watch::Receiver<HostStatus>>) -> Self {
         let room = Arc::new(Semaphore::new(AT_ONCE));
         Self {
@@ -102,13 +101,11 @@ impl EvidenceSources {
     }
 
     /// How many rate limit services are connected to us.
-    #[must_use]
     pub fn rate_limit_services(&self) -> usize {
         self.rate_limits.as_ref().map_or(0, |it| it.connections.count())
     }
 
     /// The proxies that are connected to us.
-    #[must_use]
     pub fn connected(&self) -> Vec<OfFleet> {
         let now = SystemTime::now();
         self.ledger.read().iter().map(|node| (Arc::clone(&node.node.ir_key), proxy(node, &self.name, now))).collect()

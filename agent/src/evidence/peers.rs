@@ -68,7 +68,6 @@ impl std::fmt::Debug for Peers {
 
 impl Peers {
     /// The agents in `namespace` other than `pod`, which is this one. They are verified with the CA in `certificates`.
-    #[must_use]
     pub fn new(client: Client, namespace: String, pod: String, certificates: PathBuf) -> Self {
         Self { client, namespace, pod, certificates, remembered: Arc::default() }
     }

@@ -67,14 +67,12 @@ impl fmt::Debug for Pods {
 
 impl Pods {
     /// Reaches pods through the API server of `client`.
-    #[must_use]
     pub fn new(client: Client, live: watch::Receiver<Option<Arc<LiveFleets>>>, namespace: Option<String>) -> Self {
         let room = Arc::new(Semaphore::new(AT_ONCE));
         Self { client, live, namespace, remembered: Arc::default(), memory: Arc::default(), room }
     }
 
     /// The state of a fleet's workload and Service.
-    #[must_use]
     pub fn infra(&self, key: &str) -> Known<InfraFacts> {
         match &*self.live.borrow() {
             None => Known::unknown("the objects of fleets haven't been read yet"),
@@ -85,7 +83,6 @@ impl Pods {
     }
 
     /// Like `infra`, and adds a remedy if the fleet is scaled to 0.
-    #[must_use]
     pub fn infra_of(&self, outcome: &Outcome, key: &str) -> Known<InfraFacts> {
         let mut infra = self.infra(key);
         if let Known::Is(InfraFacts { wanted: 0, trouble: trouble @ None, remedy, .. }) = &mut infra {

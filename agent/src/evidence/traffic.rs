@@ -46,7 +46,6 @@ pub struct Counting {
 }
 
 /// The objects that traffic is counted for.
-#[must_use]
 pub fn counted() -> Filter {
     let kinds = RouteKind::ALL.into_iter().map(Kind::Route).chain([Kind::Gateway]);
     Filter { objects: kinds.map(|kind| (kind, None)).collect(), ..Filter::default() }

@@ -52,7 +52,6 @@ impl std::fmt::Debug for WriteTimeSource {
 impl WriteTimeSource {
     /// The `objects` whose status in the cluster should have caught up with their generation by now but hasn't, each
     /// with its `observedGeneration`.
-    #[must_use]
     pub fn stale(
         &self,
         outcome: &Outcome,

@@ -39,7 +39,6 @@ pub struct ExternalsMetrics {
 
 impl ExternalsMetrics {
     /// Registers the metrics in `registry`.
-    #[must_use]
     pub fn new(registry: &mut Registry) -> Self {
         let metrics = Self::default();
         registry.register(

@@ -96,7 +96,6 @@ pub enum AdminError {
 
 impl AdminClient {
     /// A client for the admin interface at `address`, with `time_limit` as the request timeout.
-    #[must_use]
     pub const fn new(address: AdminAddress, time_limit: Duration) -> Self {
         Self { address, time_limit }
     }

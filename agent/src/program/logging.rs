@@ -42,13 +42,11 @@ pub fn start(level: &str, format: LogFormat) -> Result<LogLevel, String> {
 
 impl LogLevel {
     /// A handle that controls no logger, for an agent inside a test.
-    #[must_use]
     pub fn unconnected() -> Self {
         Self { filter: None, level: Arc::new(Mutex::new("off".to_owned())) }
     }
 
     /// The level now.
-    #[must_use]
     pub fn get(&self) -> String {
         self.level.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

@@ -118,7 +118,6 @@ pub struct Surroundings {
 
 impl Surroundings {
     /// Reads this process's environment. The variable names are those Envoy Gateway's Deployment sets.
-    #[must_use]
     pub fn of_process() -> Self {
         let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
         Self {
@@ -251,7 +250,6 @@ impl Settings {
     }
 
     /// Human-readable names of the settings that differ in `newer` and need a restart: all except logging.
-    #[must_use]
     pub fn differences(&self, newer: &Self) -> Vec<&'static str> {
         let Self {
             files,

@@ -25,7 +25,6 @@ impl Deref for Tasks {
 
 impl Tasks {
     /// An empty set of tasks, which all end when `stop` is cancelled.
-    #[must_use]
     pub fn new(stop: CancellationToken) -> Self {
         Self { all: TaskTracker::new(), stop, broken: Arc::new(watch::channel(None).0) }
     }

@@ -22,7 +22,6 @@ pub struct Configuration {
 
 impl Configuration {
     /// The combined configuration of all fleets.
-    #[must_use]
     pub fn of(translation: &Translation) -> Self {
         let domains = rate_limit_service::configurations(translation.xds.values().flat_map(|fleet| &fleet.http));
         let mut hash = Xxh3::new();

@@ -28,27 +28,23 @@ impl Default for Connections {
 
 impl Connections {
     /// Counts one more connection, until the returned value is dropped.
-    #[must_use]
     pub fn opened(&self) -> Connection {
         self.state().open += 1;
         Connection(self.clone())
     }
 
     /// How many there are.
-    #[must_use]
     pub fn count(&self) -> usize {
         self.state().open
     }
 
     /// The error message of a service that NACKed its latest configuration.
-    #[must_use]
     pub fn refused(&self) -> Option<String> {
         self.state().refused.clone()
     }
 
     /// The remaining grace period in which having no connection is inconclusive: the agent has just started, or the
     /// service is reconnecting.
-    #[must_use]
     pub fn awaited(&self) -> Option<Duration> {
         BACK.checked_sub(self.state().last.elapsed()).filter(|more| !more.is_zero())
     }

@@ -104,7 +104,6 @@ impl Journal {
     }
 
     /// When recording began, and the changes of one object that `fleets` serve, newest first.
-    #[must_use]
     pub fn of(&self, kind: Kind, key: &ObjectKey, fleets: &[Arc<str>]) -> (u64, Vec<Noted>) {
         self.with(|pages| {
             let changes = pages.objects.get(&(kind, key.clone())).into_iter().flatten().rev();
@@ -158,7 +157,6 @@ impl Pages {
 }
 
 /// Milliseconds since 1970.
-#[must_use]
 pub fn milliseconds(time: SystemTime) -> u64 {
     let since = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)

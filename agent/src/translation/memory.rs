@@ -75,7 +75,6 @@ struct Record {
 
 impl QuarantineStore {
     /// Starts persisting the quarantine, as one of `tasks`.
-    #[must_use]
     pub fn start(self, tasks: &Tasks) -> Remembered {
         let (held, ours) = watch::channel(Arc::default());
         let (tell, known) = watch::channel(Arc::default());

@@ -59,7 +59,6 @@ pub struct SharedCache(Arc<Mutex<pipeline::Cache>>);
 
 impl SharedCache {
     /// A copy, once a translation that is under way has ended.
-    #[must_use]
     pub fn copy(&self) -> pipeline::Cache {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

@@ -93,13 +93,11 @@ pub enum Refusal {
 }
 
 /// The required token audience: the control plane's Service, as requested in the proxies' bootstrap.
-#[must_use]
 pub fn audience(config: &Config) -> String {
     format!("{SERVICE}.{}.svc.{}", config.controller_namespace, config.dns_domain)
 }
 
 /// The account of the fleet `ir_key`, where it runs in the namespace of its Gateway.
-#[must_use]
 pub fn account(translation: &Translation, ir_key: &str) -> Option<Account> {
     let (_, infra) = translation.infra().find(|(key, _)| ***key == *ir_key)?;
     let proxy = infra.proxy.as_ref()?;
@@ -190,13 +188,11 @@ impl std::fmt::Debug for Authentication {
 
 impl Authentication {
     /// Uses `review` to verify tokens and `fleets` to look up accounts.
-    #[must_use]
     pub fn new(review: Arc<Review>, fleets: Arc<Fleets>) -> Self {
         Self { review, fleets, remembered: Arc::default() }
     }
 
     /// Verifies tokens for `audience` with the API server's TokenReview API.
-    #[must_use]
     pub fn by_api_server(client: Client, audience: String, fleets: Arc<Fleets>) -> Self {
         let review = move |token: String| -> Answer<Result<Result<Bearer, Refusal>, String>> {
             let (client, audience) = (client.clone(), audience.clone());

@@ -30,13 +30,11 @@ pub type Names = Arc<[Arc<str>]>;
 
 impl Snapshot {
     /// The snapshot of `table` for the fleet `ir_key`.
-    #[must_use]
     pub fn new(ir_key: Arc<str>, table: Arc<Table>, published_at: SystemTime) -> Self {
         Self { ir_key, version: table.version(), published_at, table, references: Mutex::default() }
     }
 
     /// The clusters of this snapshot that `resource`, one of its own, mentions. Computed once, for all streams.
-    #[must_use]
     pub fn clusters_of(&self, kind: ResourceType, resource: &Resource) -> Names {
         let key = (kind, Arc::clone(&resource.name));
         let mut references = self.references.lock().unwrap_or_else(PoisonError::into_inner);
@@ -48,7 +46,6 @@ impl Snapshot {
     }
 
     /// The route configurations that `listener` asks for.
-    #[must_use]
     pub fn routes_of(&self, listener: &Resource) -> Vec<Arc<Resource>> {
         let routes = self.table.of(ResourceType::Route);
         let names = mentioned(&listener.body, |name| routes.get(name).map(|it| Arc::clone(&it.name)));
@@ -85,7 +82,6 @@ pub type Follower = watch::Receiver<Option<Arc<Snapshot>>>;
 
 impl SnapshotCache {
     /// An empty cache.
-    #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
@@ -121,7 +117,6 @@ impl SnapshotCache {
     }
 
     /// The current snapshot of `ir_key`.
-    #[must_use]
     pub fn get(&self, ir_key: &str) -> Option<Arc<Snapshot>> {
         self.with_slots(|slots| {
             slots.get(ir_key).filter(|slot| slot.live).and_then(|slot| slot.sender.borrow().clone())
@@ -129,13 +124,11 @@ impl SnapshotCache {
     }
 
     /// All keys that have a snapshot, in order.
-    #[must_use]
     pub fn keys(&self) -> Vec<Arc<str>> {
         self.with_slots(|slots| slots.iter().filter(|(_, slot)| slot.live).map(|(key, _)| Arc::clone(key)).collect())
     }
 
     /// Follows `ir_key`, which need not exist yet. A slow follower misses snapshots, never the latest.
-    #[must_use]
     pub fn follow(&self, ir_key: &Arc<str>) -> Follower {
         self.with_slots(|slots| {
             slots.retain(|_, slot| slot.live || slot.sender.receiver_count() > 0);

@@ -158,13 +158,11 @@ pub struct StreamEntry {
 
 impl Ledger {
     /// An empty ledger.
-    #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
     /// A proxy opened a stream.
-    #[must_use]
     pub fn connect(&self, node: NodeIdentity, delta: bool, at: SystemTime) -> StreamEntry {
         let stream = self.with(|streams| {
             let stream = streams.next;
@@ -177,7 +175,6 @@ impl Ledger {
     }
 
     /// All connected proxies, by IR key, then node id. Several streams of one proxy are one entry.
-    #[must_use]
     pub fn read(&self) -> Vec<NodeDelivery> {
         let mut nodes: BTreeMap<(Arc<str>, Arc<str>), NodeDelivery> = BTreeMap::new();
         self.with(|streams| {
@@ -198,7 +195,6 @@ impl Ledger {
     }
 
     /// How many proxies of the fleet `ir_key` are connected.
-    #[must_use]
     pub fn connected(&self, ir_key: &str) -> usize {
         self.read().iter().filter(|delivery| &*delivery.node.ir_key == ir_key).count()
     }

@@ -57,7 +57,6 @@ pub struct XdsMetrics {
 
 impl XdsMetrics {
     /// Registers the metrics in `registry`.
-    #[must_use]
     pub fn new(registry: &mut Registry) -> Self {
         let metrics = Self {
             snapshots_created: Family::default(),

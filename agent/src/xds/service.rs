@@ -93,7 +93,6 @@ pub struct XdsServer {
 
 impl XdsServer {
     /// A server for the snapshots in `cache` that updates `ledger` and `metrics`.
-    #[must_use]
     pub fn new(cache: SnapshotCache, ledger: Ledger, metrics: XdsMetrics, options: XdsOptions) -> Self {
         let (stop, stopping) = watch::channel(false);
         let shared = Shared {
@@ -110,7 +109,6 @@ impl XdsServer {
     }
 
     /// The services, for a gRPC server that serves others as well or puts something in front of them.
-    #[must_use]
     pub fn routes(&self) -> Routes {
         let limit = self.options.max_receive_bytes;
         let service = || Service { shared: self.shared.clone() };

@@ -32,7 +32,6 @@ pub enum Transport {
 
 impl Transport {
     /// How proxies authenticate; `None` if they don't.
-    #[must_use]
     pub const fn proxies(&self) -> Option<Proxies> {
         match self {
             Self::Plain => None,

@@ -54,7 +54,6 @@ impl Default for Connection {
 
 impl Connection {
     /// Whether a flag says that a cluster is meant.
-    #[must_use]
     pub const fn names_a_cluster(&self) -> bool {
         let Self { kubeconfig, context, cluster, user, as_user, as_group: _, request_timeout: _ } = self;
         kubeconfig.is_some() || context.is_some() || cluster.is_some() || user.is_some() || as_user.is_some()

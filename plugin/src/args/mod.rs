@@ -155,14 +155,12 @@ pub enum Command {
 }
 
 /// How the program calls itself, from the name it was started by.
-#[must_use]
 pub fn program_name(argv0: Option<&OsString>) -> &'static str {
     let stem = argv0.and_then(|word| Path::new(word).file_stem()).and_then(|name| name.to_str());
     if stem.is_some_and(|name| name.starts_with("kubectl-")) { AS_PLUGIN } else { AS_PROGRAM }
 }
 
 /// The whole command line, calling itself `program` in help.
-#[must_use]
 pub fn command(program: &'static str) -> clap::Command {
     named(Cli::command(), program, program.to_owned())
 }

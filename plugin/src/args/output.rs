@@ -28,7 +28,6 @@ pub enum Format {
 
 impl Format {
     /// The format of documents that it is.
-    #[must_use]
     pub const fn document(self) -> Option<Document> {
         match self {
             Self::Json => Some(Document::Json),

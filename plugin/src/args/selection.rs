@@ -30,14 +30,12 @@ pub struct Scope {
 
 impl Scope {
     /// The namespace that is meant, none for all. `here` is that of the context; files have none, and all of them are meant.
-    #[must_use]
     pub fn namespace_or(&self, here: Option<&str>) -> Option<String> {
         self.namespace.as_deref().or(here).filter(|_| !self.all_namespaces).map(str::to_owned)
     }
 
     /// The Gateways that are meant, as an agent is asked: `namespace/name`, with nothing for what may be anything. Proxies stand
     /// elsewhere than those who ask about them, so the namespace `here` counts only for one that is `named`.
-    #[must_use]
     pub fn gateways(&self, named: Option<&str>, here: &str) -> String {
         match named.map(|name| name.trim_start_matches("gateway/")) {
             Some(key) if key.contains('/') => key.to_owned(),

@@ -163,7 +163,6 @@ impl Recorded {
     }
 
     /// The archive's configuration, and the result of translating its objects.
-    #[must_use]
     pub fn translated(self) -> (Configuration, Outcome) {
         self.outcome();
         (self.configuration, self.outcome.into_inner().unwrap_or_default())

@@ -51,7 +51,6 @@ impl Tally {
     }
 
     /// Whether nothing was done.
-    #[must_use]
     pub fn is_nothing(self) -> bool {
         self.created + self.changed + self.removed == 0
     }
@@ -64,7 +63,6 @@ impl Tally {
     }
 
     /// `8 created, 1 unchanged`.
-    #[must_use]
     pub fn words(self) -> String {
         let Self { created, changed, unchanged, removed } = self;
         if self.is_nothing() {

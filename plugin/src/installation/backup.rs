@@ -21,7 +21,6 @@ const KEY: &str = "objects.json";
 
 /// The objects to back up: the current version of each one that will be replaced, or the earlier backup of one that a
 /// previous attempt already replaced. CRDs, the namespace, GatewayClasses and Jobs are left out.
-#[must_use]
 pub fn replaced(facts: &Facts, objects: &[InstallObject], earlier: &[InstallObject]) -> Vec<Value> {
     let kept =
         [InstallKind::CustomResourceDefinition, InstallKind::Namespace, InstallKind::GatewayClass, InstallKind::Job];

@@ -36,7 +36,6 @@ pub fn print(objects: &[InstallObject], format: Document, printer: &mut Printer<
 }
 
 /// An object's table row: its kind, namespace and name, and what happens to it.
-#[must_use]
 pub fn line((kind, namespace, name): &Key, becomes: &str) -> String {
     let place = namespace.as_deref().unwrap_or("-");
     format!("{:32} {place:24} {name:56} {becomes}", kind.kind()).trim_end().to_owned()
@@ -66,7 +65,6 @@ pub fn changes(title: &str, changes: &[Change], printer: &mut Printer<'_>) {
 }
 
 /// The table's header.
-#[must_use]
 pub fn heading() -> String {
     format!("{:32} {:24} {:56} {}", "KIND", "NAMESPACE", "NAME", "").trim_end().to_owned()
 }

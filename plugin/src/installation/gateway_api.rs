@@ -46,7 +46,6 @@ pub struct Bundle {
 
 impl Source {
     /// Parses `--gateway-api-crds`.
-    #[must_use]
     pub fn of(flag: Option<&str>, channel: Channel) -> Self {
         match flag {
             None => Self::Release(channel),
@@ -77,7 +76,6 @@ impl Bundle {
     }
 
     /// The address of a release.
-    #[must_use]
     pub fn release_url(channel: Channel) -> String {
         let channel = match channel {
             Channel::Standard => "standard",
@@ -87,7 +85,6 @@ impl Bundle {
     }
 
     /// The URL to download them from, if any.
-    #[must_use]
     pub fn url(&self) -> Option<String> {
         match &self.source {
             Source::Release(channel) => Some(Self::release_url(*channel)),
@@ -97,7 +94,6 @@ impl Bundle {
     }
 
     /// Whether they are applied. Installed CRDs (`there`) are kept unless the user names a file or URL.
-    #[must_use]
     pub fn applied(&self, there: bool) -> bool {
         match self.source {
             Source::None => false,
@@ -117,7 +113,6 @@ impl Bundle {
     }
 
     /// Their description in messages.
-    #[must_use]
     pub fn words(&self) -> String {
         match &self.source {
             Source::None => "nothing".to_owned(),
@@ -136,7 +131,6 @@ impl Bundle {
     }
 
     /// The version of the definitions.
-    #[must_use]
     pub fn version(&self) -> Option<Version> {
         version::version(self.version_text()?)
     }
@@ -149,7 +143,6 @@ impl Bundle {
     }
 
     /// The release channel of the definitions.
-    #[must_use]
     pub fn channel(&self) -> Option<Channel> {
         match (&self.source, self.annotation("gateway.networking.k8s.io/channel")) {
             (Source::Release(channel), _) => Some(*channel),

@@ -34,20 +34,17 @@ pub const FLEET_KINDS: &[InstallKind] = &[
 pub type Key = (InstallKind, Option<String>, String);
 
 /// The key of an object.
-#[must_use]
 pub fn key(object: &InstallObject) -> Key {
     (object.kind, object.namespace.clone(), object.name.clone())
 }
 
 /// The key of an object of this kind in the cluster.
-#[must_use]
 pub fn key_of(kind: InstallKind, value: &Value) -> Key {
     let text = |pointer| value.pointer(pointer).and_then(Value::as_str).map(str::to_owned);
     (kind, text("/metadata/namespace"), text("/metadata/name").unwrap_or_default())
 }
 
 /// Whether a document carries our label.
-#[must_use]
 pub fn is_ours(document: &Value) -> bool {
     let labels = document.pointer("/metadata/labels");
     labels.and_then(|labels| labels.get(MANAGED_BY)?.as_str()) == Some(MANAGER)

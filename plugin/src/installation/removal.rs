@@ -65,7 +65,6 @@ pub struct Removal {
 
 impl Removal {
     /// Decides what is removed and what is kept.
-    #[must_use]
     pub fn of(found: &Found, wish: Wish) -> Self {
         let Found { namespace, ours, fleets, classes, held, definitions, namespace_ours, made, neighbours } = found;
         // Without its definitions, another control plane would take down all its proxies.
@@ -119,14 +118,12 @@ impl Removal {
     }
 
     /// Whether there is nothing to do.
-    #[must_use]
     pub fn is_nothing(&self) -> bool {
         let Self { agent, fleets, definitions, released, namespace, kept: _ } = self;
         agent.is_empty() && fleets.is_empty() && definitions.is_empty() && released.is_empty() && !namespace
     }
 
     /// How many objects of each kind are removed.
-    #[must_use]
     pub fn summary(&self) -> String {
         let mut counts: BTreeMap<InstallKind, usize> = BTreeMap::new();
         let all = self.agent.iter().chain(&self.fleets).chain(&self.definitions);
@@ -146,7 +143,6 @@ fn objects(count: usize) -> String {
 }
 
 /// Whether it is a definition an installation makes, or one of the policies that come with them.
-#[must_use]
 pub fn is_definition(name: &str) -> bool {
     [GATEWAY_API, GATEWAY_API_TRIED, EXTENSIONS]
         .iter()
@@ -154,7 +150,6 @@ pub fn is_definition(name: &str) -> bool {
 }
 
 /// The objects that the agent and its Job create for their own use, beyond the installed ones.
-#[must_use]
 pub fn made(namespace: &str) -> Vec<Key> {
     let of = |kind, name: &str| (kind, Some(namespace.to_owned()), name.to_owned());
     let mut keys: Vec<Key> = SECRETS.iter().map(|name| of(InstallKind::Secret, name)).collect();

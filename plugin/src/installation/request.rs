@@ -104,7 +104,6 @@ pub struct Earlier {
 impl Earlier {
     /// Reads the live Deployment and ConfigMap. Saved values that can't be parsed are ignored. For a Deployment that
     /// isn't ours, the values come from its spec.
-    #[must_use]
     pub fn of(deployment: Option<&Value>, config_map: Option<&Value>) -> Self {
         let text = |of: Option<&Value>, path: &[&str]| {
             let value = path.iter().try_fold(of?, |value, key| value.get(key))?;
@@ -138,7 +137,6 @@ impl Earlier {
     }
 
     /// Its configuration, or the default if that is missing or invalid.
-    #[must_use]
     pub fn config_file(&self) -> ConfigFile {
         let text = self.config.as_deref();
         text.and_then(|text| ConfigFile::read("", text).ok()).unwrap_or_default()
@@ -146,7 +144,6 @@ impl Earlier {
 
     /// The instance label of its objects, or of those that would be created in `namespace`. Cluster-scoped names
     /// include it, so it differs between namespaces.
-    #[must_use]
     pub fn instance_in(&self, namespace: &str) -> String {
         let other = if namespace == DEFAULT_CONTROLLER_NAMESPACE { DEFAULT_INSTANCE } else { namespace };
         self.instance.clone().unwrap_or_else(|| other.to_owned())

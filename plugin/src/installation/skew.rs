@@ -53,7 +53,6 @@ pub struct Found {
 }
 
 /// The incompatibilities with `client`, this program's version. Patch versions of one release are compatible.
-#[must_use]
 pub fn problems(client: &str, found: &Found) -> Vec<Problem> {
     let Found { agent, agent_api, proxies, kubernetes, installed_gateway_api, definitions } = found;
     let mut problems = Vec::new();

@@ -12,7 +12,6 @@ use super::table::{state, table};
 
 /// The graph as a tree. A node with several parents is shown in full below the first, and only by name below the
 /// others.
-#[must_use]
 pub fn tree(graph: &Graph, style: &Style) -> String {
     if graph.nodes.is_empty() {
         return String::new();
@@ -102,7 +101,6 @@ fn says(node: &Node) -> Vec<String> {
 }
 
 /// The graph in the language of Graphviz.
-#[must_use]
 pub fn dot(graph: &Graph) -> String {
     let quoted = |text: &str| format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""));
     let mut text =
@@ -125,7 +123,6 @@ pub fn dot(graph: &Graph) -> String {
 }
 
 /// The graph as a Mermaid flowchart.
-#[must_use]
 pub fn mermaid(graph: &Graph) -> String {
     // Escape special characters, which Mermaid or the embedding page might interpret.
     let escape = |text: &str| -> String {

@@ -7,7 +7,6 @@ use super::style::{Mark, Style, Tone};
 use super::text::width;
 
 /// The changes as text; with `wide` each proxy, too.
-#[must_use]
 pub fn journey(journey: &Journey, style: &Style, wide: bool) -> String {
     let Journey { api_version: _, kind: _, object, since, changes } = journey;
     let mut text = style.paint(Tone::Strong, &object.to_string()) + "\n";
@@ -22,7 +21,6 @@ pub fn journey(journey: &Journey, style: &Style, wide: bool) -> String {
 }
 
 /// One change: a line for each step, with how long it took; with `wide` a line for each proxy, too.
-#[must_use]
 pub fn of_change(change: &Propagation, style: &Style, wide: bool) -> String {
     let Propagation { generation, removal, steps, proxies, arrived, rejected } = change;
     let what = match (removal, generation) {

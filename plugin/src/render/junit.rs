@@ -3,7 +3,6 @@
 use std::fmt::Write as _;
 
 /// A report with one test case per result, and its failure messages.
-#[must_use]
 pub fn junit<'r>(suite: &str, results: impl IntoIterator<Item = (&'r str, &'r [String])>) -> String {
     let results: Vec<(&str, &[String])> = results.into_iter().collect();
     let failures = results.iter().filter(|(_, wrong)| !wrong.is_empty()).count();

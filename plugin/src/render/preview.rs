@@ -15,7 +15,6 @@ use super::text::wrap;
 /// Every unsuppressed finding with its location and fix, and a summary line; with `wide` as a table. Findings are only
 /// labelled as new when the manifests are `compared` with existing objects, and unchanged ones are only listed in the
 /// table.
-#[must_use]
 pub fn findings(preview: &Preview, compared: bool, style: &Style, wide: bool) -> String {
     let counting = preview.findings.iter().filter(|judged| judged.suppressed.is_none());
     let text = if wide {
@@ -111,7 +110,6 @@ fn objects(number: usize) -> String {
 const SHOWN: usize = 12;
 
 /// Everything that would change, the most noticeable first.
-#[must_use]
 pub fn changes(preview: &Preview, style: &Style, wide: bool) -> String {
     let Preview { objects, findings, statuses, resources, requests, untried, .. } = preview;
     let mut page = Page { text: String::new(), style, wide };

@@ -8,7 +8,6 @@ use super::style::{Mark, Style, Tone};
 use super::table::{state, table as rows};
 
 /// The proxies as a table, and a summary line; with `wide` one line per resource type.
-#[must_use]
 pub fn table(list: &ProxyList, style: &Style, wide: bool) -> String {
     let ProxyList { api_version: _, kind: _, items, hidden: _ } = list;
     if items.is_empty() {

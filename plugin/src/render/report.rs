@@ -18,7 +18,6 @@ const TEXT: usize = 15;
 const LABEL: usize = 4;
 
 /// The report as text.
-#[must_use]
 pub fn report(report: &Report, style: &Style, wide: bool) -> String {
     let Report { api_version: _, kind: _, object, verdict: _, layers, became, policies } = report;
     let mut text = style.paint(Tone::Strong, &object.to_string());

@@ -100,7 +100,6 @@ struct Region {
 }
 
 /// The findings of `preview`, with their rules.
-#[must_use]
 pub fn sarif(preview: &Preview) -> Log {
     let codes: BTreeMap<String, &Definition> = CATALOGUE.iter().map(|it| (it.code(), it)).collect();
     let mut rules: Vec<Rule> = Vec::new();

@@ -10,7 +10,6 @@ use super::style::{Mark, Style, Tone};
 use super::table::{state as state_cell, table as rows};
 
 /// The rows as a table, and the summary line.
-#[must_use]
 pub fn table(list: &StatusList, style: &Style, wide: bool) -> String {
     let StatusList { api_version: _, kind: _, items, hidden: _ } = list;
     if items.is_empty() {
@@ -20,19 +19,16 @@ pub fn table(list: &StatusList, style: &Style, wide: bool) -> String {
 }
 
 /// The table header, and the rows of `list` that are already final.
-#[must_use]
 pub fn beginning(list: &StatusList, style: &Style, wide: bool) -> String {
     lines(&list.items.iter().filter(|row| row.is_final()).collect::<Vec<_>>(), list, style, wide).concat()
 }
 
 /// The rows that weren't `shown` yet, and the summary line.
-#[must_use]
 pub fn continuation(shown: &[Row], list: &StatusList, style: &Style, wide: bool) -> String {
     lines(&news(shown, list), list, style, wide).into_iter().skip(1).chain([sum(&list.items, style)]).collect()
 }
 
 /// The rows of `list` that differ from those `shown`. The `why` text is ignored, because it contains ages.
-#[must_use]
 pub fn news<'l>(shown: &[Row], list: &'l StatusList) -> Vec<&'l Row> {
     let gist = |Row { object, parent, state, layer, why: _, code }: &Row| {
         (object.to_string(), object.generation, parent.clone(), *state, *layer, code.clone())

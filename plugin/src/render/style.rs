@@ -20,7 +20,6 @@ pub struct Environment {
 
 impl Environment {
     /// The environment of this process.
-    #[must_use]
     pub fn of_process(terminal: bool) -> Self {
         let variables = std::env::vars_os()
             .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
@@ -58,7 +57,6 @@ pub struct Style {
 
 impl Style {
     /// Resolves the style from `--color` (`wish`) and the environment.
-    #[must_use]
     pub fn resolve(wish: Color, environment: &Environment) -> Self {
         let color = match wish {
             Color::Always => true,
@@ -77,13 +75,11 @@ impl Style {
     }
 
     /// `text` in `tone`, if colour is on.
-    #[must_use]
     pub fn paint(&self, tone: Tone, text: &str) -> String {
         if self.color { format!("\u{1b}[{}m{text}\u{1b}[0m", tone.code()) } else { text.to_owned() }
     }
 
     /// The symbol for `mark`, which is always shown with a word.
-    #[must_use]
     pub const fn sign(&self, mark: Mark) -> &'static str {
         match (mark, self.unicode) {
             (Mark::Yes, true) => "✓",
@@ -99,7 +95,6 @@ impl Style {
     }
 
     /// The sign for `mark` in its colour.
-    #[must_use]
     pub fn painted_sign(&self, mark: Mark) -> String {
         self.paint(mark.tone(), self.sign(mark))
     }
@@ -122,7 +117,6 @@ pub enum Mark {
 
 impl Mark {
     /// The colour that goes with it.
-    #[must_use]
     pub const fn tone(self) -> Tone {
         match self {
             Self::Yes => Tone::Good,

@@ -1,7 +1,6 @@
 //! Text wrapping, with a hanging indent.
 
 /// How many columns `text` takes; its colours take none.
-#[must_use]
 pub fn width(text: &str) -> usize {
     let mut parts = text.split('\x1b');
     let plain = parts.next().map_or(0, |plain| plain.chars().count());
@@ -11,7 +10,6 @@ pub fn width(text: &str) -> usize {
 }
 
 /// `text` broken at spaces into lines of at most `columns`; a longer word gets a line of its own.
-#[must_use]
 pub fn wrap(text: &str, columns: usize) -> Vec<String> {
     let mut lines = Vec::new();
     for paragraph in text.lines() {

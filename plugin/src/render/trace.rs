@@ -13,7 +13,6 @@ const TEXT: usize = 11;
 const NEAREST: usize = 5;
 
 /// The trace as text, with `all` routes that were considered.
-#[must_use]
 pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
     let Trace {
         api_version: _,
@@ -168,7 +167,6 @@ fn of_backend(backend: &Backend, of: usize, style: &Style) -> String {
 }
 
 /// One case of a file: `✓ GET http://shop.example.com/cart  HTTPRoute shop/checkout`, and what is wrong below it.
-#[must_use]
 pub fn case(title: &str, trace: &Trace, wrong: &[String], style: &Style) -> String {
     let mark = if wrong.is_empty() { Mark::Yes } else { Mark::No };
     let taken = trace.winner().and_then(|route| route.object.as_ref()).map(|route| format!("  {route}"));

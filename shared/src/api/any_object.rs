@@ -31,7 +31,6 @@ macro_rules! any_object {
 
         impl AnyObject {
             /// Which kind it is.
-            #[must_use]
             pub fn row(&self) -> ObjectKind {
                 match self {
                     $(Self::$kind(_) => ObjectKind::$kind,)+
@@ -40,7 +39,6 @@ macro_rules! any_object {
             }
 
             /// The metadata.
-            #[must_use]
             pub fn metadata(&self) -> &ObjectMeta {
                 match self {
                     $(Self::$kind(object) => object.metadata(),)+
@@ -49,7 +47,6 @@ macro_rules! any_object {
             }
 
             /// The identity among objects of the kind.
-            #[must_use]
             pub fn key(&self) -> ObjectKey {
                 match self {
                     $(Self::$kind(object) => object.key(),)+
@@ -75,13 +72,11 @@ kinds!(any_object);
 
 impl AnyObject {
     /// Kind, as in a manifest.
-    #[must_use]
     pub fn kind(&self) -> &'static str {
         self.row().names().kind
     }
 
     /// API group; empty for the core group.
-    #[must_use]
     pub fn group(&self) -> &'static str {
         self.row().names().group
     }

@@ -18,50 +18,42 @@ impl Duration {
     pub const ZERO: Self = Self(0);
 
     /// Creates a duration from nanoseconds.
-    #[must_use]
     pub const fn from_nanos(nanos: i64) -> Self {
         Self(nanos)
     }
 
     /// Creates a duration from milliseconds; saturates at about 292 years.
-    #[must_use]
     pub const fn from_millis(millis: i64) -> Self {
         Self(millis.saturating_mul(MILLISECOND))
     }
 
     /// Creates a duration from seconds; saturates at about 292 years.
-    #[must_use]
     pub const fn from_secs(seconds: i64) -> Self {
         Self(seconds.saturating_mul(SECOND))
     }
 
     /// The whole duration in nanoseconds.
-    #[must_use]
     pub const fn as_nanos(self) -> i64 {
         self.0
     }
 
     /// Whole milliseconds, rounded towards zero.
-    #[must_use]
     pub const fn as_millis(self) -> i64 {
         self.0 / MILLISECOND
     }
 
     /// Whole seconds, rounded towards zero.
-    #[must_use]
     pub const fn as_secs(self) -> i64 {
         self.0 / SECOND
     }
 
     /// Nanoseconds beyond the whole seconds; negative for a negative duration.
-    #[must_use]
     pub const fn subsec_nanos(self) -> i32 {
         // The remainder of a division by 10^9 fits.
         (self.0 % SECOND) as i32
     }
 
     /// Whether the duration is zero.
-    #[must_use]
     pub const fn is_zero(self) -> bool {
         self.0 == 0
     }

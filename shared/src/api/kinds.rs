@@ -122,7 +122,6 @@ impl KindNames {
     }
 
     /// The version we write.
-    #[must_use]
     pub const fn version(self) -> &'static str {
         match self.versions {
             [best, ..] => best,
@@ -131,7 +130,6 @@ impl KindNames {
     }
 
     /// `apiVersion` as we write it: `group/version`, or the version alone in the core group.
-    #[must_use]
     pub fn api_version(self) -> String {
         if self.group.is_empty() { self.version().to_owned() } else { format!("{}/{}", self.group, self.version()) }
     }
@@ -154,7 +152,6 @@ macro_rules! object_kind {
             pub const ALL: &'static [Self] = &[$(Self::$kind,)+ $(Self::$written,)+];
 
             /// Its API names.
-            #[must_use]
             pub const fn names(self) -> KindNames {
                 match self {
                     $(Self::$kind => $names,)+
@@ -170,7 +167,6 @@ kinds!(object_kind);
 
 impl ObjectKind {
     /// The kind with this name, as in a manifest.
-    #[must_use]
     pub fn named(kind: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|candidate| candidate.names().kind == kind)
     }

@@ -28,7 +28,6 @@ macro_rules! written_kinds {
             pub const ALL: &'static [Self] = &[$(Self::$written,)+];
 
             /// Its row in the table of kinds.
-            #[must_use]
             pub const fn row(self) -> ObjectKind {
                 match self {
                     $(Self::$written => ObjectKind::$written,)+
@@ -42,13 +41,11 @@ kinds!(written_kinds);
 
 impl WrittenKind {
     /// Its API names.
-    #[must_use]
     pub const fn names(self) -> KindNames {
         self.row().names()
     }
 
     /// The kind with this name.
-    #[must_use]
     pub fn named(kind: &str) -> Option<Self> {
         Self::ALL.iter().copied().chain([Self::Extension]).find(|candidate| candidate.names().kind == kind)
     }
@@ -56,13 +53,11 @@ impl WrittenKind {
 
 /// The key of an object of an extension server's kind. All such objects share one table, so the key includes kind and
 /// group to be unique.
-#[must_use]
 pub fn extension_key(group: &str, kind: &str, namespace: &str, name: &str) -> ObjectKey {
     ObjectKey::new(namespace, &format!("{kind}.{group}/{name}"))
 }
 
 /// The group, kind and name in such a key.
-#[must_use]
 pub fn of_extension_key(key: &ObjectKey) -> Option<(&str, &str, &str)> {
     let (kind, name) = key.name.split_once('/')?;
     let (kind, group) = kind.split_once('.')?;
@@ -89,7 +84,6 @@ impl fmt::Display for WrittenId {
 
 impl WrittenId {
     /// Its API group and kind.
-    #[must_use]
     pub fn group_kind(&self) -> (&str, &str) {
         let names = self.kind.names();
         let of_extension = of_extension_key(&self.key).filter(|_| self.kind == WrittenKind::Extension);
@@ -128,7 +122,6 @@ pub struct Document {
 
 impl Document {
     /// Converts it to an object of `kind`.
-    #[must_use]
     pub fn of(self, kind: WrittenKind) -> Written {
         let Self { metadata, spec, status } = self;
         // Statuses are stored separately from the objects.
@@ -143,7 +136,6 @@ impl Document {
 impl Written {
     /// An object of an extension server's kind, without its status. `None` if it has no API group, kind or valid
     /// metadata.
-    #[must_use]
     pub fn for_extension(mut object: Value) -> Option<Self> {
         object.as_object_mut()?.shift_remove("status");
         let (group, _) = text(&object, "apiVersion")?.rsplit_once('/')?;
@@ -176,7 +168,6 @@ impl Written {
     }
 
     /// The whole manifest.
-    #[must_use]
     pub fn manifest(&self) -> Value {
         if self.id.kind == WrittenKind::Extension {
             return self.spec.clone();
@@ -203,7 +194,6 @@ macro_rules! target_kinds {
             const ALL: &'static [Self] = &[$(Self::$kind,)+];
 
             /// Its row in the table of kinds.
-            #[must_use]
             pub const fn row(self) -> ObjectKind {
                 match self { $(Self::$kind => ObjectKind::$kind,)+ }
             }
@@ -216,14 +206,12 @@ target_kinds! {
 
 impl TargetKind {
     /// Its API group and its kind, as in a manifest.
-    #[must_use]
     pub const fn names(self) -> (&'static str, &'static str) {
         let names = self.row().names();
         (names.group, names.kind)
     }
 
     /// Whether its objects are namespaced.
-    #[must_use]
     pub const fn is_namespaced(self) -> bool {
         self.row().names().namespaced
     }

@@ -33,7 +33,6 @@ pub const VERSION_ANNOTATION: &str = "gateway.envoyproxy.io/crd-version";
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// Every definition, as objects of `apiextensions.k8s.io/v1`, by name.
-#[must_use]
 pub fn all() -> Vec<Value> {
     let mut all: Vec<Value> =
         packed().lines().filter_map(|line| serde_json::from_str(line.split_once(' ')?.1).ok()).collect();
@@ -46,7 +45,6 @@ pub fn all() -> Vec<Value> {
 }
 
 /// The schema of one kind of `gateway.envoyproxy.io`; reading all of them takes much longer.
-#[must_use]
 pub(crate) fn schema_of(kind: &str) -> Option<Value> {
     let packed = packed();
     let text = packed.lines().find_map(|line| line.strip_prefix(kind)?.strip_prefix(' '))?;
@@ -64,7 +62,6 @@ fn packed() -> String {
 }
 
 /// Every CRD, generated from the types, without the version annotation.
-#[must_use]
 pub fn made() -> Vec<Value> {
     vec![
         definition::<Backend>("be", CATEGORY, Status::Subresource, &[BACKEND_STATUS, AGE]),

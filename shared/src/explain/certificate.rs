@@ -21,7 +21,6 @@ pub struct Certificate {
 }
 
 /// The certificates among the blocks of a PEM file; those that can't be read are left out.
-#[must_use]
 pub fn in_pem(text: &[u8]) -> Vec<Certificate> {
     let blocks = Pem::iter_from_buffer(text).filter_map(Result::ok).filter(|block| block.label == "CERTIFICATE");
     blocks.filter_map(|block| certificate(&block.contents)).collect()

@@ -14,7 +14,6 @@ pub const EXTENSION: Kind = Kind::Written(WrittenKind::Extension);
 
 /// Parses `word` into a kind and an object name. An unknown kind is assumed to belong to an extension server; a name
 /// that ends with `/` then means every object of that kind.
-#[must_use]
 pub fn meant(word: &str, name: Option<&str>) -> (Kind, Option<String>) {
     match Kind::parse(word) {
         Some(kind) => (kind, name.map(str::to_owned)),
@@ -23,7 +22,6 @@ pub fn meant(word: &str, name: Option<&str>) -> (Kind, Option<String>) {
 }
 
 /// The inverse of [`meant`]: the type and name as the user typed them.
-#[must_use]
 pub fn typed(kind: Kind, name: Option<&str>) -> (&str, Option<&str>) {
     let apart = name.filter(|_| kind == EXTENSION).and_then(|name| name.split_once('/'));
     apart.map_or((kind.kind(), name), |(word, name)| (word, Some(name).filter(|name| !name.is_empty())))
@@ -56,7 +54,6 @@ fn is_called(kind: &GroupVersionKind, word: &str) -> bool {
 }
 
 /// Whether the input `asked` refers to `name` of this kind, or to the whole kind, ignoring the group.
-#[must_use]
 pub fn is_typed(asked: &str, kind: &str, name: &str) -> bool {
     let Some((word, asked)) = asked.split_once('/') else { return false };
     let kind = GroupVersionKind { kind: kind.to_owned(), ..GroupVersionKind::default() };

@@ -24,19 +24,16 @@ pub struct Definition {
 
 impl Definition {
     /// The code, `EGX-1203`.
-    #[must_use]
     pub fn code(&self) -> String {
         format!("EGX-{:04}", self.number)
     }
 
     /// The link to its documentation.
-    #[must_use]
     pub fn docs(&self) -> String {
         format!("docs/findings.md#egx-{:04}", self.number)
     }
 
     /// Creates a finding of this type for `object`, with `cause`.
-    #[must_use]
     pub fn found(&self, object: Subject, cause: impl Into<String>) -> Finding {
         Finding {
             code: self.code(),
@@ -82,7 +79,6 @@ impl Finding {
 }
 
 /// Whether the finding with this code may be transient: startup, warming and certificate issuance take time.
-#[must_use]
 pub fn passes(code: &str) -> bool {
     const PASSING: [Definition; 17] = [
         NO_SUCH_CERTIFICATE,
@@ -296,7 +292,6 @@ catalogue! {
 }
 
 /// Renders `docs/findings.md`; `mistakes` returns the mistakes that lead to a code, one sentence each.
-#[must_use]
 pub fn page(mistakes: impl Fn(&str) -> Vec<String>) -> String {
     let mut page = "# Findings\n\n\
         Every finding of `explain` and `status`, by its code. The first digit is the layer: 1 attachment, 2 IR,\n\

@@ -29,7 +29,6 @@ use crate::gatewayapi::decision::ParentDecision;
 use crate::gatewayapi::engine::assembly::RouteId;
 
 /// Answers `question` from `facts`.
-#[must_use]
 pub fn explain(question: &Question, facts: &Facts<'_>) -> Report {
     let Question { kind, key, all } = question;
     let key = &resolve(facts, *kind, key);
@@ -41,7 +40,6 @@ pub fn explain(question: &Question, facts: &Facts<'_>) -> Report {
 }
 
 /// All five layers of an object.
-#[must_use]
 pub fn layers(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> Vec<Layer> {
     let subject = facts.subject_of(kind, key);
     let layers = match kind {
@@ -63,7 +61,6 @@ fn became(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> Vec<Became> {
 }
 
 /// Resolves a key without a namespace: to the only object with that name, or else to the `default` namespace.
-#[must_use]
 pub fn resolve(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> ObjectKey {
     if !kind.is_namespaced() || !key.namespace.is_empty() {
         return key.clone();

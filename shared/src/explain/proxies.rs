@@ -107,7 +107,6 @@ pub struct ServedType {
 }
 
 /// The proxies of these fleets, by IR key.
-#[must_use]
 pub fn proxies(facts: &Facts<'_>, asked: &[Arc<str>]) -> ProxyList {
     let mut items = Vec::new();
     for (ir_key, gateways) in fleets(facts).into_iter().filter(|(ir_key, _)| asked.contains(ir_key)) {
@@ -129,7 +128,6 @@ pub fn proxies(facts: &Facts<'_>, asked: &[Arc<str>]) -> ProxyList {
 }
 
 /// All fleets, with their Gateways.
-#[must_use]
 pub fn fleets(facts: &Facts<'_>) -> Vec<(Arc<str>, Vec<ObjectKey>)> {
     let all = facts.outcome.translation.fleets.values().map(|fleet| {
         let gateways: Vec<ObjectKey> = fleet.gateways.iter().map(|context| context.gateway.key()).collect();
@@ -158,13 +156,11 @@ impl Gateways {
     }
 
     /// The Gateway's key, if one is selected by name.
-    #[must_use]
     pub fn named(&self) -> Option<&ObjectKey> {
         Some(&self.key).filter(|key| !key.name.is_empty())
     }
 
     /// Whether a Gateway is selected. The selector sees its own labels plus the owning-Gateway labels of its proxies.
-    #[must_use]
     pub fn has(&self, key: &ObjectKey, resources: &Resources) -> bool {
         let gateway = resources.gateways().get(key);
         let own = gateway
@@ -179,7 +175,6 @@ impl Gateways {
     }
 
     /// The fleets that serve them, with all their Gateways.
-    #[must_use]
     pub fn fleets(&self, facts: &Facts<'_>) -> Vec<(Arc<str>, Vec<ObjectKey>)> {
         let mut fleets = fleets(facts);
         fleets.retain(|(_, gateways)| gateways.iter().any(|key| self.has(key, &facts.outcome.resources)));
@@ -249,7 +244,6 @@ fn one(facts: &Facts<'_>, ir_key: &str, gateways: &[String], proxy: &ProxyFacts,
 }
 
 /// Whether the generated configuration targets this Envoy version. The patch version is ignored.
-#[must_use]
 pub fn is_made_for(envoy: &str) -> bool {
     let release = |version: &str| version.rsplit_once('.').map(|(release, _)| release.to_owned());
     release(envoy) == release(ENVOY_VERSION)

@@ -50,19 +50,16 @@ impl Kind {
 
     /// Whether lists include this kind by default. Kubernetes' own kinds have thousands of objects, most of them
     /// unrelated.
-    #[must_use]
     pub fn is_listed(self) -> bool {
         !matches!(self, Self::Used(_)) || self.group().starts_with("gateway.")
     }
 
     /// The kind used to query objects of `kind`.
-    #[must_use]
     pub fn of(kind: ObjectKind) -> Option<Self> {
         Self::every().find(|candidate| candidate.row() == kind)
     }
 
     /// Its row in the table of kinds.
-    #[must_use]
     pub const fn row(self) -> ObjectKind {
         match self {
             Self::GatewayClass => ObjectKind::GatewayClass,
@@ -75,31 +72,26 @@ impl Kind {
     }
 
     /// The kind as manifests write it.
-    #[must_use]
     pub const fn kind(self) -> &'static str {
         self.row().names().kind
     }
 
     /// Its API group.
-    #[must_use]
     pub const fn group(self) -> &'static str {
         self.row().names().group
     }
 
     /// Its API resource name: the lower-case plural.
-    #[must_use]
     pub const fn plural(self) -> &'static str {
         self.row().names().plural
     }
 
     /// Whether its objects live in a namespace.
-    #[must_use]
     pub const fn is_namespaced(self) -> bool {
         self.row().names().namespaced
     }
 
     /// Which kind of Route it is, if it is one.
-    #[must_use]
     pub const fn route(self) -> Option<RouteKind> {
         match self {
             Self::Route(kind) => Some(kind),
@@ -108,13 +100,11 @@ impl Kind {
     }
 
     /// The key of its object `name`; the namespace is ignored for cluster-scoped kinds.
-    #[must_use]
     pub fn key(self, namespace: &str, name: &str) -> ObjectKey {
         ObjectKey::new(if self.is_namespaced() { namespace } else { "" }, name)
     }
 
     /// The kind that `word` means: a kind, plural or short name in any case, with or without `.version` and `.group`.
-    #[must_use]
     pub fn parse(word: &str) -> Option<Self> {
         let word = word.to_ascii_lowercase();
         let (bare, group) = word.split_once('.').map_or((word.as_str(), None), |(bare, group)| (bare, Some(group)));

@@ -93,7 +93,6 @@ impl LayerName {
     pub const ALL: [Self; 5] = [Self::Attachment, Self::Ir, Self::Snapshot, Self::Delivery, Self::Warming];
 
     /// The display name.
-    #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
             Self::Attachment => "attachment",
@@ -140,39 +139,33 @@ pub(super) const UNUSED: &str = "nothing that is served here refers to it";
 
 impl Layer {
     /// Whether it says that nothing refers to its object.
-    #[must_use]
     pub fn is_unused(&self) -> bool {
         self.summary == UNUSED
     }
 
     /// A layer where all is well.
-    #[must_use]
     pub fn yes(name: LayerName, summary: impl Into<String>) -> Self {
         Self { name, verdict: Verdict::Yes, summary: summary.into(), evidence: Vec::new(), findings: Vec::new() }
     }
 
     /// A layer that is broken.
-    #[must_use]
     pub fn no(name: LayerName, summary: impl Into<String>, findings: Vec<Finding>) -> Self {
         Self { name, verdict: Verdict::No, summary: summary.into(), evidence: Vec::new(), findings }
     }
 
     /// A layer whose verdict is unknown because of `reason`.
-    #[must_use]
     pub fn unknown(name: LayerName, reason: &str) -> Self {
         let summary = format!("unknown, because {reason}");
         Self { name, verdict: Verdict::Unknown, summary, evidence: Vec::new(), findings: Vec::new() }
     }
 
     /// A layer that follows a broken one.
-    #[must_use]
     pub fn not_reached(name: LayerName) -> Self {
         let summary = "not reached (--all goes on)".to_owned();
         Self { name, verdict: Verdict::NotReached, summary, evidence: Vec::new(), findings: Vec::new() }
     }
 
     /// Whether its verdict is `yes` but it has a warning.
-    #[must_use]
     pub fn has_warning(&self) -> bool {
         self.verdict == Verdict::Yes && self.findings.iter().any(|finding| finding.severity != Severity::Info)
     }
@@ -190,7 +183,6 @@ pub struct Fact {
 
 impl Fact {
     /// A fact.
-    #[must_use]
     pub fn new(label: impl Into<String>, text: impl Into<String>) -> Self {
         Self { label: label.into(), text: text.into() }
     }
@@ -233,7 +225,6 @@ pub struct Finding {
 
 impl Report {
     /// The report for `object`. Layers after the first broken one are marked as not reached, unless `all` is set.
-    #[must_use]
     pub fn new(object: Subject, mut layers: Vec<Layer>, all: bool) -> Self {
         if !all {
             let mut broken = false;
@@ -264,7 +255,6 @@ impl Report {
     }
 
     /// The first executable fix, taking the most severe findings first.
-    #[must_use]
     pub fn fix(&self) -> Option<&Fix> {
         let mut findings: Vec<&Finding> = self.layers.iter().flat_map(|layer| &layer.findings).collect();
         findings.sort_by_key(|finding| finding.severity);
@@ -272,13 +262,11 @@ impl Report {
     }
 
     /// Whether there is any error or warning.
-    #[must_use]
     pub fn has_findings(&self) -> bool {
         self.layers.iter().flat_map(|layer| &layer.findings).any(|finding| finding.severity != Severity::Info)
     }
 
     /// The first broken layer.
-    #[must_use]
     pub fn first_broken(&self) -> Option<&Layer> {
         self.layers.iter().find(|layer| layer.verdict == Verdict::No)
     }

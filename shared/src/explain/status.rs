@@ -76,7 +76,6 @@ pub enum State {
 
 impl State {
     /// Its symbol, which is always shown together with a word.
-    #[must_use]
     pub const fn sign(self) -> &'static str {
         match self {
             Self::Broken => "✗",
@@ -88,7 +87,6 @@ impl State {
     }
 
     /// Its serialized name.
-    #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Broken => "broken",
@@ -102,7 +100,6 @@ impl State {
     }
 
     /// The word shown in a row: the layer to look at, if there is one.
-    #[must_use]
     pub const fn word(self, layer: Option<LayerName>) -> &'static str {
         match (self, layer) {
             (Self::Foreign, _) => "not ours",
@@ -115,7 +112,6 @@ impl State {
 
 impl Row {
     /// Whether no data from proxies could change this row. Such rows come first.
-    #[must_use]
     pub fn is_final(&self) -> bool {
         self.state == State::Broken && self.layer <= Some(LayerName::Ir)
     }
@@ -147,7 +143,6 @@ impl StatusList {
 }
 
 /// The rows for the objects that match `filter`.
-#[must_use]
 pub fn status(facts: &Facts<'_>, filter: &Filter) -> StatusList {
     let mut items = Vec::new();
     let row = |subject: Subject, parent, layers| {

@@ -22,13 +22,11 @@ pub struct Subject {
 
 impl Subject {
     /// `namespace/name`, or the bare name of a cluster-scoped object.
-    #[must_use]
     pub fn key(&self) -> String {
         if self.namespace.is_empty() { self.name.clone() } else { format!("{}/{}", self.namespace, self.name) }
     }
 
     /// `kind/name -n namespace`, as commands take it.
-    #[must_use]
     pub fn as_arguments(&self) -> String {
         let kind = self.kind.to_lowercase();
         if self.namespace.is_empty() {

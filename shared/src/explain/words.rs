@@ -6,13 +6,11 @@ pub(crate) fn count(number: usize, one: &str) -> String {
 }
 
 /// `1 proxy`, `2 proxies`.
-#[must_use]
 pub fn proxies(number: usize) -> String {
     if number == 1 { "1 proxy".to_owned() } else { format!("{number} proxies") }
 }
 
 /// `a`, `a and b`, `a, b and c`; the tail of a long list is only counted.
-#[must_use]
 pub fn list<S: AsRef<str>>(items: impl IntoIterator<Item = S>, word: &str) -> String {
     const SHOWN: usize = 4;
     let items: Vec<S> = items.into_iter().collect();
@@ -28,7 +26,6 @@ pub fn list<S: AsRef<str>>(items: impl IntoIterator<Item = S>, word: &str) -> St
 }
 
 /// An age: `14 s`, `3 min`, `2 h`, `5 d`.
-#[must_use]
 pub fn age(seconds: u64) -> String {
     match seconds {
         0..=119 => format!("{seconds} s"),

@@ -34,7 +34,6 @@ impl RouteKind {
     pub const ALL: [Self; 5] = [Self::Http, Self::Grpc, Self::Tls, Self::Tcp, Self::Udp];
 
     /// Its row in the table of kinds.
-    #[must_use]
     pub const fn row(self) -> ObjectKind {
         match self {
             Self::Http => ObjectKind::HttpRoute,
@@ -46,25 +45,21 @@ impl RouteKind {
     }
 
     /// The route kind for `kind`; `None` if it isn't a route.
-    #[must_use]
     pub fn of(kind: ObjectKind) -> Option<Self> {
         Self::ALL.into_iter().find(|candidate| candidate.row() == kind)
     }
 
     /// The `kind` string used in manifests.
-    #[must_use]
     pub const fn kind(self) -> &'static str {
         self.row().names().kind
     }
 
     /// Whether its routes are for HTTP requests; the others are for connections or datagrams.
-    #[must_use]
     pub const fn is_http(self) -> bool {
         matches!(self, Self::Http | Self::Grpc)
     }
 
     /// The protocol that a route of this kind uses to reach its backends.
-    #[must_use]
     pub const fn speaks(self) -> AppProtocol {
         match self {
             Self::Http => AppProtocol::Http,
@@ -173,7 +168,6 @@ pub type RulePolicies = Vec<Arc<Applied>>;
 
 impl ListenerDecision {
     /// Whether the route is attached to the listener.
-    #[must_use]
     pub const fn is_attached(&self) -> bool {
         matches!(self.outcome, ListenerOutcome::Attached { .. })
     }
@@ -254,7 +248,6 @@ pub struct RouteFault {
 
 impl ParentDecision {
     /// The decision for each listener of the parent; empty if the parent isn't ours.
-    #[must_use]
     pub fn met(&self) -> &[ListenerDecision] {
         match &self.outcome {
             ParentOutcome::Ours { listeners, .. } => listeners,

@@ -7,7 +7,6 @@ use crate::ir::metadata::{MapEntry, ResourceMetadata};
 const PREFIX: &str = "gateway.envoyproxy.io/";
 
 /// The object's name and annotations; `section` names a rule, listener or port within it.
-#[must_use]
 pub(super) fn resource_metadata<T: Object>(object: &T, section: Option<String>) -> ResourceMetadata {
     let ObjectMeta { name, namespace, annotations, .. } = object.metadata();
     ResourceMetadata {

@@ -19,7 +19,6 @@ pub enum ParentKind {
 
 impl ParentKind {
     /// The `kind` string used in manifests.
-    #[must_use]
     pub const fn kind(self) -> &'static str {
         match self {
             Self::Gateway => Gateway::KIND,
@@ -28,7 +27,6 @@ impl ParentKind {
     }
 
     /// This kind as a policy target kind.
-    #[must_use]
     pub const fn target(self) -> TargetKind {
         match self {
             Self::Gateway => TargetKind::Gateway,
@@ -48,20 +46,17 @@ pub struct Parent {
 
 impl Parent {
     /// A Gateway.
-    #[must_use]
     pub const fn gateway(key: ObjectKey) -> Self {
         Self { kind: ParentKind::Gateway, key }
     }
 
     /// A ListenerSet.
-    #[must_use]
     pub const fn listener_set(key: ObjectKey) -> Self {
         Self { kind: ParentKind::ListenerSet, key }
     }
 
     /// The parent named by a parentRef of an object in `namespace`; `None` if it is neither a Gateway nor a
     /// ListenerSet.
-    #[must_use]
     pub fn named(reference: &ParentReference, namespace: &str) -> Option<Self> {
         let kinds = [ParentKind::Gateway, ParentKind::ListenerSet];
         let kind = kinds.into_iter().find(|kind| kind.kind() == reference.kind())?;
@@ -70,7 +65,6 @@ impl Parent {
     }
 
     /// The object, or one of its listeners, as an ancestorRef in policy status.
-    #[must_use]
     pub fn ancestor(&self, section: Option<&str>) -> ParentReference {
         crate::gatewayapi::policies::attachment::decision::ancestor(self.kind.kind(), &self.key, section)
     }

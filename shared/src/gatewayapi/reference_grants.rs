@@ -38,7 +38,6 @@ pub struct ReferenceTo<'a> {
 
 /// Whether `from` may refer to `to`: always within a namespace, across namespaces when a ReferenceGrant in the target's
 /// namespace says so.
-#[must_use]
 pub fn permitted(view: &View<'_>, from: ReferenceFrom<'_>, to: ReferenceTo<'_>) -> bool {
     from.namespace == to.namespace || view.grants_in(to.namespace).any(|grant| grants(grant, from, to))
 }

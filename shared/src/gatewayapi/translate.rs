@@ -62,7 +62,6 @@ impl Translation {
     /// Gateways can be used, or one's EnvoyProxy is missing. A fleet that is no longer planned is also kept if a fault
     /// may be the cause: its Gateway has no class, or it is unknown whether the class merges Gateways, which determines
     /// fleet names.
-    #[must_use]
     pub fn keeps(&self, key: &str) -> bool {
         if let Some(fleet) = self.fleets.get(key) {
             return fleet.stays_as_it_is();
@@ -88,7 +87,6 @@ impl Translation {
     }
 
     /// One Gateway of ours.
-    #[must_use]
     pub fn gateway(&self, key: &ObjectKey) -> Option<&Arc<GatewayContext>> {
         let own = self.fleets.get(key.to_string().as_str());
         own.into_iter()

@@ -12,7 +12,6 @@ use crate::ir::infra::Infra;
 use crate::reading::read;
 
 /// Why a fleet can't be rendered as its EnvoyProxy specifies. Paths begin at the InfraIR.
-#[must_use]
 pub fn faults(infra: &Infra, config: &Config) -> Vec<Diagnostic> {
     let Some(fleet) = infra.proxy.as_ref().filter(|_| !config.infra_remotely_managed) else { return Vec::new() };
     let Some(proxy) = &fleet.config else { return Vec::new() };

@@ -35,7 +35,6 @@ impl Settings {
     }
 
     /// Whether the topology injector, which gives proxies their zone, is disabled.
-    #[must_use]
     pub fn topology_injector_disabled(&self) -> bool {
         let injector = self.kubernetes().and_then(|kubernetes| kubernetes.proxy_topology_injector.as_ref());
         injector.is_some_and(|injector| injector.disabled == Some(true))

@@ -39,7 +39,6 @@ pub struct Names {
 
 impl Names {
     /// The names of the clusters of `table`.
-    #[must_use]
     pub fn of(table: &Table) -> Self {
         let mut names = Self::default();
         for resource in table.of(ResourceType::Cluster).iter() {
@@ -53,7 +52,6 @@ impl Names {
     }
 
     /// The clusters whose statistics in `figures` are ambiguous, because several backends share them.
-    #[must_use]
     pub fn shared(&self, table: &Table, figures: &EnvoyStats) -> BTreeSet<String> {
         let used = figures.requests.keys().chain(figures.connections.keys()).filter_map(|name| self.clusters.get(name));
         let several = used.filter(|clusters| {
@@ -64,7 +62,6 @@ impl Names {
     }
 
     /// Converts `figures` to series for the fleet `ir_key`, whose resources are `table`.
-    #[must_use]
     pub fn series(&self, facts: &Facts<'_>, ir_key: &str, table: &Table, figures: &EnvoyStats) -> Vec<Series> {
         let EnvoyStats { requests, connections, datagrams, listeners, regions } = figures;
         let mut found: BTreeMap<(Place, Option<Subject>), Counts> = BTreeMap::new();
@@ -115,7 +112,6 @@ fn route(facts: &Facts<'_>, cluster: &str) -> Option<Subject> {
 }
 
 /// The backends of `clusters`, by cluster and region.
-#[must_use]
 pub fn backends(table: &Table, clusters: &[Arc<str>]) -> BTreeMap<(Arc<str>, String), Place> {
     let of = |name: &Arc<str>| {
         let name = Arc::clone(name);

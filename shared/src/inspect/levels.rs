@@ -42,7 +42,6 @@ pub struct ProxyLevels {
 
 impl LogLevelList {
     /// A list of these.
-    #[must_use]
     pub fn new(items: Vec<ProxyLevels>, unknown: Vec<Silent>) -> Self {
         Self { api_version: API_VERSION.to_owned(), kind: "LogLevelList".to_owned(), items, unknown }
     }
@@ -70,7 +69,6 @@ pub fn requests(levels: &BTreeMap<String, String>) -> Result<Vec<String>, String
 }
 
 /// The levels that are configured, as [`requests`] takes them.
-#[must_use]
 pub fn configured(levels: &LogLevels) -> BTreeMap<String, String> {
     let LogLevels { default, components } = levels;
     let components = components.split(',').filter_map(|pair| pair.split_once(':'));
@@ -80,7 +78,6 @@ pub fn configured(levels: &LogLevels) -> BTreeMap<String, String> {
 }
 
 /// The loggers whose level differs from `configured`, parsed from Envoy's response to `/logging`.
-#[must_use]
 pub fn others(answer: &str, configured: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let lines = answer.lines().filter_map(|line| line.strip_prefix("  ")?.split_once(": "));
     let differs = |(name, level): &(&str, &str)| {

@@ -44,7 +44,6 @@ pub struct Part {
 }
 
 /// The parts of `resource`; empty if it can't be decoded.
-#[must_use]
 pub fn parts(facts: &Facts<'_>, kind: ResourceType, resource: &Resource) -> Vec<Part> {
     let body = resource.body.as_ref();
     let mut parts = match kind {

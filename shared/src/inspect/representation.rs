@@ -17,7 +17,6 @@ struct Both<X, I> {
 }
 
 /// The IR of `fleets`, or of all fleets, by IR key under `xdsIR` and `infraIR`. It includes private keys.
-#[must_use]
 pub fn of_fleets(translation: &Translation, fleets: Option<&[Arc<str>]>) -> impl Serialize {
     let is_meant = |key: &Arc<str>| fleets.is_none_or(|wanted| wanted.contains(key));
     let xds: BTreeMap<_, _> = translation.xds.iter().filter(|(key, _)| is_meant(key)).collect();

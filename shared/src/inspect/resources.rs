@@ -119,7 +119,6 @@ pub struct Had {
 
 impl ResourceList {
     /// A list of these.
-    #[must_use]
     pub fn new(items: Vec<Held>, mut unknown: Vec<Silent>) -> Self {
         // A proxy that doesn't respond is reported once for each type.
         unknown.sort();
@@ -130,7 +129,6 @@ impl ResourceList {
 }
 
 /// The resources of `kind` in `table`, which is served to the fleet `ir_key`.
-#[must_use]
 pub fn served(facts: &Facts<'_>, ir_key: &str, table: &Table, kind: ResourceType) -> Vec<Held> {
     let all = table.of(kind).iter();
     all.map(|resource| Held {
@@ -143,7 +141,6 @@ pub fn served(facts: &Facts<'_>, ir_key: &str, table: &Table, kind: ResourceType
 
 /// Compares the resources of `kind` that each proxy `has` with those served to the fleet. Proxies with the same version
 /// share one item.
-#[must_use]
 pub fn held(
     facts: &Facts<'_>,
     ir_key: &str,
@@ -298,7 +295,6 @@ fn compared(wanted: &BTreeMap<String, String>, actual: &BTreeMap<String, String>
 }
 
 /// Every value of a document, by its path.
-#[must_use]
 pub fn leaves(document: &Value) -> BTreeMap<String, String> {
     let mut found = BTreeMap::new();
     let mut open = vec![(String::new(), document)];

@@ -17,7 +17,6 @@ pub struct Sample {
 
 impl Sample {
     /// How many proxies have statistics.
-    #[must_use]
     pub fn counting(&self) -> usize {
         self.proxies.iter().filter(|proxy| proxy.unknown.is_none()).count()
     }
@@ -178,7 +177,6 @@ pub enum Unit {
 
 impl Unit {
     /// The unit for a Route's kind; requests for any other object.
-    #[must_use]
     pub fn of(object: &Subject) -> Self {
         match object.kind.as_str() {
             "TCPRoute" | "TLSRoute" => Self::Connections,
@@ -214,7 +212,6 @@ pub struct Silent {
 
 impl Traffic {
     /// The traffic between two samples, summed over all proxies. A proxy that is in only one sample isn't counted yet.
-    #[must_use]
     pub fn between(earlier: &Sample, later: &Sample) -> Self {
         let mut places: BTreeMap<&Place, (Unit, Counts)> = BTreeMap::new();
         let mut milliseconds = 0;
@@ -294,7 +291,6 @@ impl std::fmt::Display for Place {
 }
 
 /// Formats a share as `2.1 %`; one below a tenth of a percent is shown as `< 0.1 %`, not as zero.
-#[must_use]
 pub fn share(part: u64, whole: u64) -> String {
     let permille = part.saturating_mul(1000) / whole.max(part).max(1);
     if permille == 0 { "< 0.1 %".to_owned() } else { format!("{}.{} %", permille / 10, permille % 10) }

@@ -60,7 +60,6 @@ pub struct Validity {
 }
 
 /// When the first certificate of a PEM file expires.
-#[must_use]
 pub fn validity(pem: &[u8]) -> Option<Validity> {
     let (_, block) = parse_x509_pem(pem).ok()?;
     let certificate = block.parse_x509().ok()?;

@@ -21,7 +21,6 @@ const BOOKKEEPING: &[&str] =
 
 /// The fields in which `after` differs from `before`, in document order. Server-managed metadata and status are
 /// ignored.
-#[must_use]
 pub fn changes(before: &Value, after: &Value) -> Vec<Change> {
     let mut found = Vec::new();
     compare("", before, after, &mut found);

@@ -88,7 +88,6 @@ impl ConfigFile {
     }
 
     /// Whether the topology injector, which gives proxies their zone, is enabled.
-    #[must_use]
     pub fn topology_injector(&self) -> bool {
         let injector = self.file.kubernetes().and_then(|kubernetes| kubernetes.proxy_topology_injector.as_ref());
         injector.and_then(|injector| injector.disabled) != Some(true)

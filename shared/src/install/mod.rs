@@ -45,7 +45,6 @@ pub const REFUSED_CONFIG_MAP: &str = "envoy-gateway-refused";
 pub const SECRETS: [&str; 4] = ["envoy-gateway", "envoy", "envoy-rate-limit", "envoy-oidc-hmac"];
 
 /// All objects of an installation, in the order they are applied.
-#[must_use]
 pub fn render(options: &Options) -> Vec<InstallObject> {
     let mut objects = Vec::new();
     objects.extend(definitions(options));
@@ -89,7 +88,6 @@ fn gateway_class(options: &Options) -> Option<InstallObject> {
 }
 
 /// The number of objects of each kind, workloads first: `1 Deployment, 1 Service`.
-#[must_use]
 pub fn summary<'a>(objects: impl IntoIterator<Item = &'a InstallObject>) -> String {
     let mut counts: BTreeMap<InstallKind, usize> = BTreeMap::new();
     for object in objects {
@@ -99,7 +97,6 @@ pub fn summary<'a>(objects: impl IntoIterator<Item = &'a InstallObject>) -> Stri
 }
 
 /// Formats kinds and their counts as text.
-#[must_use]
 pub fn counted(counts: impl Iterator<Item = (InstallKind, usize)>) -> String {
     let words = counts.map(|(kind, count)| {
         let plural = match (count, kind.kind()) {

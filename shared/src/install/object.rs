@@ -27,7 +27,6 @@ pub enum Step {
 
 impl Step {
     /// Its name in messages.
-    #[must_use]
     pub const fn words(self) -> &'static str {
         match self {
             Self::Definitions => "custom resource definitions",
@@ -119,7 +118,6 @@ impl InstallKind {
     }
 
     /// The kind with this `apiVersion` and name.
-    #[must_use]
     pub fn of(api_version: &str, kind: &str) -> Option<Self> {
         Self::all().find(|known| known.kind() == kind && known.api_version() == api_version)
     }
@@ -138,38 +136,32 @@ impl InstallKind {
     }
 
     /// Its API group; empty for the core.
-    #[must_use]
     pub fn group(self) -> &'static str {
         self.served().group
     }
 
     /// Its version.
-    #[must_use]
     pub fn version(self) -> &'static str {
         self.served().version
     }
 
     /// `group/version`.
-    #[must_use]
     pub fn api_version(self) -> String {
         let Served { group, version, .. } = self.served();
         if group.is_empty() { (*version).to_owned() } else { format!("{group}/{version}") }
     }
 
     /// Its name.
-    #[must_use]
     pub fn kind(self) -> &'static str {
         self.served().name
     }
 
     /// Its plural, as in API URLs.
-    #[must_use]
     pub fn plural(self) -> &'static str {
         self.served().plural
     }
 
     /// Whether its objects are namespaced.
-    #[must_use]
     pub fn is_namespaced(self) -> bool {
         self.served().namespaced
     }
@@ -192,7 +184,6 @@ pub struct InstallObject {
 
 impl InstallObject {
     /// The object `content`, to which apiVersion and kind are added in front.
-    #[must_use]
     pub fn new(step: Step, kind: InstallKind, content: Value) -> Self {
         let mut object = Map::new();
         object.insert("apiVersion".to_owned(), Value::String(kind.api_version()));
@@ -219,7 +210,6 @@ impl InstallObject {
     }
 
     /// Its name in lists: `Role shop/reader`.
-    #[must_use]
     pub fn place(&self) -> String {
         match &self.namespace {
             Some(namespace) => format!("{} {namespace}/{}", self.kind.kind(), self.name),
@@ -228,7 +218,6 @@ impl InstallObject {
     }
 
     /// Its name in messages: `Deployment envoy-gateway`.
-    #[must_use]
     pub fn title(&self) -> String {
         format!("{} {}", self.kind.kind(), self.name)
     }

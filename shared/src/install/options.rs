@@ -29,7 +29,6 @@ pub struct Options {
 
 impl Options {
     /// Validates the options. Fault paths refer to the values.
-    #[must_use]
     pub fn faults(&self) -> Vec<Diagnostic> {
         let Self { namespace, instance, version: _, config, values, autoscaled } = self;
         let mut faults = config.faults();

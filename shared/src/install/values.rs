@@ -154,19 +154,16 @@ impl Values {
     }
 
     /// The agent's image.
-    #[must_use]
     pub fn image(&self) -> &str {
         self.image.as_deref().unwrap_or(DEFAULT_IMAGE)
     }
 
     /// The number of agents.
-    #[must_use]
     pub fn replicas(&self) -> i32 {
         self.replicas.unwrap_or(1)
     }
 
     /// The cluster's DNS domain.
-    #[must_use]
     pub fn cluster_domain(&self) -> &str {
         self.cluster_domain.as_deref().unwrap_or(DEFAULT_DNS_DOMAIN)
     }

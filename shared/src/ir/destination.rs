@@ -165,7 +165,6 @@ pub enum AppProtocol {
 
 impl AppProtocol {
     /// Its name.
-    #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Grpc => "GRPC",
@@ -179,7 +178,6 @@ impl AppProtocol {
     }
 
     /// The transport protocol, as written in a Service port.
-    #[must_use]
     pub const fn transport(self) -> &'static str {
         match self {
             Self::Udp => "UDP",
@@ -209,7 +207,6 @@ pub enum DestinationAddressType {
 
 impl BackendWeights {
     /// Weight that can't be served.
-    #[must_use]
     pub fn unavailable(&self) -> u32 {
         self.invalid.saturating_add(self.no_endpoints)
     }
@@ -229,7 +226,6 @@ impl BackendWeights {
 
 impl RouteDestination {
     /// How much of the settings' weight is usable. Shared clusters aren't counted: their settings are stored elsewhere.
-    #[must_use]
     pub fn backend_weights(&self) -> BackendWeights {
         let mut weights = BackendWeights::default();
         for setting in &self.settings {
@@ -239,7 +235,6 @@ impl RouteDestination {
     }
 
     /// Whether the settings are too different to share one cluster.
-    #[must_use]
     pub fn needs_cluster_per_setting(&self) -> bool {
         self.has_mixed_endpoints()
             || self.has_filters_in_settings()
@@ -249,7 +244,6 @@ impl RouteDestination {
     }
 
     /// Whether domain names are mixed with other address types. IP addresses and sockets don't count as mixed.
-    #[must_use]
     pub fn has_mixed_endpoints(&self) -> bool {
         let types = || self.settings.iter().filter_map(|setting| setting.address_type);
         let fqdn = types().any(|kind| kind == DestinationAddressType::Fqdn);
@@ -258,26 +252,22 @@ impl RouteDestination {
     }
 
     /// Whether a backend has filters of its own.
-    #[must_use]
     pub fn has_filters_in_settings(&self) -> bool {
         self.settings.iter().any(|setting| setting.filters.is_some())
     }
 
     /// Whether a backend prefers the proxy's zone.
-    #[must_use]
     pub fn has_prefer_local_zone(&self) -> bool {
         self.settings.iter().any(|setting| setting.prefer_local.is_some())
     }
 
     /// Whether some backends need HTTP/1.1 and others HTTP/2.
-    #[must_use]
     pub fn has_mixed_upstream_protocols(&self) -> bool {
         self.settings.iter().any(|setting| setting.force_http1_upstream)
             && self.settings.iter().any(DestinationSetting::speaks_http2)
     }
 
     /// Whether some backends, but not all, take the server name from the endpoint's hostname.
-    #[must_use]
     pub fn has_mixed_auto_sni(&self) -> bool {
         let automatic = self
             .settings
@@ -288,7 +278,6 @@ impl RouteDestination {
     }
 
     /// Whether the upstream is resolved from each request's host.
-    #[must_use]
     pub fn is_dynamic_resolver(&self) -> bool {
         matches!(self.settings.as_slice(), [setting] if setting.is_dynamic_resolver)
     }
@@ -296,7 +285,6 @@ impl RouteDestination {
 
 impl DestinationSetting {
     /// Whether its endpoints speak HTTP/2.
-    #[must_use]
     pub fn speaks_http2(&self) -> bool {
         matches!(self.protocol, Some(AppProtocol::Http2 | AppProtocol::Grpc))
     }
@@ -304,7 +292,6 @@ impl DestinationSetting {
 
 impl DestinationEndpoint {
     /// An endpoint at a host and port.
-    #[must_use]
     pub fn at(host: impl Into<String>, port: u32) -> Self {
         Self { host: host.into(), port, ..Self::default() }
     }

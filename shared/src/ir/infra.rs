@@ -152,7 +152,6 @@ pub enum ProtocolType {
 
 impl ProtocolType {
     /// Its serialized name.
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Http => "HTTP",
@@ -166,7 +165,6 @@ impl ProtocolType {
 
 impl Infra {
     /// Faults that keep this from being rendered.
-    #[must_use]
     pub fn validate(&self) -> Vec<Diagnostic> {
         let Self { proxy } = self;
         proxy.iter().flat_map(|proxy| within("proxy", proxy.validate())).collect()
@@ -175,7 +173,6 @@ impl Infra {
 
 impl ProxyInfra {
     /// Faults that keep this from being rendered.
-    #[must_use]
     pub fn validate(&self) -> Vec<Diagnostic> {
         let mut faults = Vec::new();
         if self.name.is_empty() {
@@ -190,7 +187,6 @@ impl ProxyInfra {
 
 impl ProxyListener {
     /// Faults of the listener's ports.
-    #[must_use]
     pub fn validate(&self) -> Vec<Diagnostic> {
         if self.ports.is_empty() {
             return vec![fault("ports", "the listener exposes no port; give it at least one")];
@@ -202,7 +198,6 @@ impl ProxyListener {
 
 impl ListenerPort {
     /// Faults of the port.
-    #[must_use]
     pub fn validate(&self) -> Vec<Diagnostic> {
         let mut faults = Vec::new();
         if self.name.is_empty() {

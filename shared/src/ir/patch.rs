@@ -38,7 +38,6 @@ pub struct EnvoyPatchPolicyStatus {
 
 impl EnvoyPatchPolicyStatus {
     /// Whether the policy has `Accepted: False`, so that none of its patches is applied.
-    #[must_use]
     pub fn is_refused(&self) -> bool {
         let ancestors = self.status.iter().flat_map(|status| &status.ancestors);
         let mut conditions = ancestors.flat_map(|ancestor| &ancestor.conditions);
@@ -59,7 +58,6 @@ pub struct Patched {
 
 impl Patched {
     /// Whether this is the result for `policy`.
-    #[must_use]
     pub fn is_of(&self, policy: &WrittenId) -> bool {
         let WrittenId { kind, key } = policy;
         *kind == WrittenKind::EnvoyPatchPolicy && *key.name == *self.name && *key.namespace == *self.namespace
@@ -133,7 +131,6 @@ impl From<&str> for JsonPatchOp {
 
 impl JsonPatchOp {
     /// Its serialized name.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         match self {
             Self::Add => "add",
@@ -156,19 +153,16 @@ impl From<&api::JsonPatchOperation> for JsonPatchOperation {
 
 impl JsonPatchOperation {
     /// Whether `path` is unset or empty (the whole document).
-    #[must_use]
     pub fn is_path_empty(&self) -> bool {
         self.path.as_deref().is_none_or(str::is_empty)
     }
 
     /// Whether no JSON path is given.
-    #[must_use]
     pub fn is_json_path_empty(&self) -> bool {
         self.json_path.as_deref().is_none_or(str::is_empty)
     }
 
     /// The first validation error of the operation, if any.
-    #[must_use]
     pub fn validate(&self) -> Option<Diagnostic> {
         if self.path.is_none() && self.json_path.is_none() {
             return Some(fault("path", "the patch says nowhere to work; set path or jsonPath"));

@@ -25,14 +25,12 @@ use crate::resources::Resources;
 ///
 /// Things that take time to appear are assumed to succeed, and are listed as assumptions: the pods of a new Service, or
 /// the response of an issuer that hasn't been queried yet.
-#[must_use]
 pub fn preview(before: &Resources, objects: &[AnyObject], config: &Config, nameable: &Nameable) -> Preview {
     preview_with(pipeline::Cache::default(), before, objects, config, nameable)
 }
 
 /// Like `preview`, with the `cache` of earlier translations with `config`: only changes since the last of them are
 /// translated.
-#[must_use]
 pub fn preview_with(
     mut cache: pipeline::Cache,
     before: &Resources,

@@ -195,7 +195,6 @@ pub(super) fn sort(findings: &mut [Judged]) {
 
 impl Preview {
     /// An empty preview.
-    #[must_use]
     pub fn new() -> Self {
         Self {
             api_version: API_VERSION.to_owned(),
@@ -227,7 +226,6 @@ impl Preview {
     }
 
     /// Whether the manifests introduce a problem: a new error, or a bad response in place of a good one.
-    #[must_use]
     pub fn is_worse(&self) -> bool {
         let is_new = |judged: &Judged| {
             judged.state == FindingState::New

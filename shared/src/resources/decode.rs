@@ -109,7 +109,6 @@ pub struct DecodedObject {
 }
 
 /// Reads a hand-written manifest from bytes, which may not be valid text. `source` names the file in messages.
-#[must_use]
 pub fn bytes(source: &str, bytes: &[u8]) -> Decoded {
     match text(bytes) {
         Ok(text) => applied(source, text),
@@ -140,13 +139,11 @@ pub fn text(bytes: &[u8]) -> Result<&str, (usize, String)> {
 
 /// Reads a hand-written manifest: YAML or JSON, one document or many, with lists flattened. `source` names the file in
 /// messages.
-#[must_use]
 pub fn applied(source: &str, text: &str) -> Decoded {
     manifest(source, text, Form::Applied)
 }
 
 /// Reads a manifest as it is, such as one that was read back from a cluster; otherwise like [`applied`].
-#[must_use]
 pub fn manifests(source: &str, text: &str) -> Decoded {
     manifest(source, text, Form::Stored)
 }

@@ -95,21 +95,18 @@ impl Externals {
 
     /// The discovery result for `issuer`. Until it is fetched, falls back to a successful result for a request that it
     /// replaces.
-    #[must_use]
     pub fn issuer(&self, issuer: &Issuer) -> Option<&Answer<Endpoints>> {
         let answered = self.issuers.get(issuer).or_else(|| self.oidc.get(&issuer.url));
         answered.or_else(|| good(self.issuers.iter().filter(|(before, _)| issuer.replaces(before))))
     }
 
     /// The fetch result for a module. Until it is fetched, falls back to the module that it replaces.
-    #[must_use]
     pub fn module(&self, source: &ModuleSource) -> Option<&Answer<Module>> {
         let answered = self.modules.get(source).or_else(|| self.wasm.get(&source.url));
         answered.or_else(|| good(self.modules.iter().filter(|(before, _)| source.replaces(before))))
     }
 
     /// The URLs in `wanted` that have no result yet.
-    #[must_use]
     pub fn lacking<'w>(&self, wanted: &'w Wanted) -> BTreeSet<&'w str> {
         let issuers = wanted.issuers.iter().filter(|issuer| self.issuer(issuer).is_none()).map(|issuer| &*issuer.url);
         let modules = wanted.modules.iter().filter(|source| self.module(source).is_none()).map(|source| &*source.url);

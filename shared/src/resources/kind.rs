@@ -59,7 +59,6 @@ impl<T: Object + PartialEq> Kind<T> {
     }
 
     /// The object with this key.
-    #[must_use]
     pub fn get(&self, key: &ObjectKey) -> Option<&Arc<T>> {
         self.by_key.get(key).map(|object| &object.0)
     }
@@ -83,7 +82,6 @@ impl<T: Object + PartialEq> Kind<T> {
     }
 
     /// All objects from the oldest to the youngest, then by namespace and name: the canonical order.
-    #[must_use]
     pub fn by_age(&self) -> Vec<&Arc<T>> {
         let mut objects: Vec<&Arc<T>> = self.iter().collect();
         // Keys are unique and already in order, so a stable sort by age alone gives the canonical order.
@@ -92,13 +90,11 @@ impl<T: Object + PartialEq> Kind<T> {
     }
 
     /// How many objects there are.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.by_key.len()
     }
 
     /// Whether there are none.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.by_key.is_empty()
     }

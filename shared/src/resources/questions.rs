@@ -14,7 +14,6 @@ pub struct Issuer {
 
 impl Issuer {
     /// Whether this request supersedes `before`, whose result stays in use until this one has a result.
-    #[must_use]
     pub fn replaces(&self, before: &Self) -> bool {
         self.url == before.url
     }
@@ -39,7 +38,6 @@ pub struct ModuleSource {
 
 impl ModuleSource {
     /// Whether this request supersedes `before`, whose result stays in use until this one has a result.
-    #[must_use]
     pub fn replaces(&self, before: &Self) -> bool {
         self.extension == before.extension
     }
@@ -59,7 +57,6 @@ impl fmt::Debug for Login {
 pub const IMAGE: &str = "oci://";
 
 /// The URL of an image, with `latest` where it has neither tag nor digest.
-#[must_use]
 pub fn image_url(written: &str) -> String {
     let name = written.strip_prefix(IMAGE).unwrap_or(written);
     let last = name.rsplit('/').next().unwrap_or(name);

@@ -48,7 +48,6 @@ pub struct Read {
 
 impl ReadKind {
     /// Whether the look-up is for external data rather than for an object.
-    #[must_use]
     pub const fn is_external(&self) -> bool {
         matches!(self, Self::Issuer(_) | Self::Module(_))
     }
@@ -56,25 +55,21 @@ impl ReadKind {
 
 impl Read {
     /// A look-up of `key` in the table `kind`.
-    #[must_use]
     pub const fn new(kind: ReadKind, key: ObjectKey) -> Self {
         Self { kind, key }
     }
 
     /// A look-up by a bare name: a cluster-scoped object, or a namespace.
-    #[must_use]
     pub fn named(kind: ReadKind, name: &str) -> Self {
         Self { kind, key: ObjectKey::new("", name) }
     }
 
     /// The look-up of an issuer's discovery document.
-    #[must_use]
     pub fn issuer(issuer: &Arc<Issuer>) -> Self {
         Self::named(ReadKind::Issuer(Arc::clone(issuer)), &issuer.url)
     }
 
     /// The look-up of a Wasm module.
-    #[must_use]
     pub fn module(source: &Arc<ModuleSource>) -> Self {
         Self::named(ReadKind::Module(Arc::clone(source)), &source.url)
     }

@@ -10,14 +10,12 @@ use crate::api::kinds::ObjectKind;
 use crate::api::kubernetes::metadata::ObjectKey;
 
 /// The objects of the kind `wanted` that `object` may refer to. A reference without a kind may be to a Secret.
-#[must_use]
 pub fn named_by(object: &AnyObject, wanted: ObjectKind) -> BTreeSet<ObjectKey> {
     let manifest = object.manifest().unwrap_or_default();
     named_in(object.row(), &manifest, wanted)
 }
 
 /// The objects of the kind `wanted` that the manifest of an object of `kind` may refer to.
-#[must_use]
 pub fn named_in(kind: ObjectKind, manifest: &Value, wanted: ObjectKind) -> BTreeSet<ObjectKey> {
     let mut named = BTreeSet::new();
     // A ReferenceGrant only permits references; it makes none.
@@ -30,7 +28,6 @@ pub fn named_in(kind: ObjectKind, manifest: &Value, wanted: ObjectKind) -> BTree
 }
 
 /// The objects of the kind `wanted` that `value`, a part of an object in `namespace`, may refer to.
-#[must_use]
 pub fn named_at(value: &Value, namespace: &str, wanted: ObjectKind) -> BTreeSet<ObjectKey> {
     let mut named = BTreeSet::new();
     collect(value, namespace, wanted, &mut named);

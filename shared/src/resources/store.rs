@@ -80,7 +80,6 @@ macro_rules! store {
 
         impl Resources {
             $(#[doc = concat!("All objects of the kind `", stringify!($kind), "`.")]
-            #[must_use]
             pub const fn $table(&self) -> &Kind<crate::api::$($type)::+> {
                 &self.$table
             })+
@@ -107,7 +106,6 @@ macro_rules! store {
             }
 
             /// The object of `kind` (as in a manifest) under `key`.
-            #[must_use]
             pub fn get(&self, kind: &str, key: &ObjectKey) -> Option<AnyObject> {
                 match ObjectKind::named(kind) {
                     $(Some(ObjectKind::$kind) => self.$table.get(key).cloned().map(AnyObject::$kind),)+
@@ -116,7 +114,6 @@ macro_rules! store {
             }
 
             /// The metadata of the object of `kind` (as in a manifest) under `key`.
-            #[must_use]
             pub fn metadata(&self, kind: &str, key: &ObjectKey) -> Option<&ObjectMeta> {
                 match ObjectKind::named(kind) {
                     $(Some(ObjectKind::$kind) => self.$table.get(key).map(|object| &object.metadata),)+
@@ -125,7 +122,6 @@ macro_rules! store {
             }
 
             /// The keys of all objects of `kind` (as in a manifest), in order.
-            #[must_use]
             pub fn keys(&self, kind: &str) -> Vec<ObjectKey> {
                 match ObjectKind::named(kind) {
                     $(Some(ObjectKind::$kind) => self.$table.keys().cloned().collect(),)+
@@ -134,7 +130,6 @@ macro_rules! store {
             }
 
             /// The keys of the objects of `kind` (as in a manifest) in one namespace, in order.
-            #[must_use]
             pub fn keys_in(&self, kind: &str, namespace: &str) -> Vec<ObjectKey> {
                 match ObjectKind::named(kind) {
                     $(Some(ObjectKind::$kind) => self.$table.in_namespace(namespace).map(|it| it.key()).collect(),)+
@@ -146,7 +141,6 @@ macro_rules! store {
             }
 
             /// How many objects there are, of all kinds.
-            #[must_use]
             pub fn len(&self) -> usize {
                 [$(self.$table.len(),)+ self.written.len()].iter().sum()
             }
@@ -185,7 +179,6 @@ impl Resources {
     }
 
     /// Whether there are no objects.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -217,7 +210,6 @@ impl Resources {
     }
 
     /// The ListenerSets whose parent is `gateway`, oldest first, then by namespace and name.
-    #[must_use]
     pub fn listener_sets_of(&self, gateway: &ObjectKey) -> Vec<&Arc<ListenerSet>> {
         let first = (gateway.clone(), ObjectKey::new("", ""));
         let sets = self.sets_by_gateway.range(first..).take_while(|((of, _), _)| of == gateway);
@@ -233,7 +225,6 @@ impl Resources {
     }
 
     /// The current time, if it was set.
-    #[must_use]
     pub const fn now(&self) -> Option<Timestamp> {
         self.now
     }
@@ -244,7 +235,6 @@ impl Resources {
     }
 
     /// The external data fetched for translation.
-    #[must_use]
     pub fn externals(&self) -> &Externals {
         &self.externals
     }
@@ -256,19 +246,16 @@ impl Resources {
     }
 
     /// The extension servers' responses.
-    #[must_use]
     pub const fn answers(&self) -> &Arc<Answers> {
         &self.answers
     }
 
     /// All objects that are kept as written: policies, and objects for extension servers.
-    #[must_use]
     pub const fn written(&self) -> &WrittenObjects {
         &self.written
     }
 
     /// The EndpointSlices of a Service or ServiceImport, from the oldest to the youngest, then by name.
-    #[must_use]
     pub fn slices_of(&self, owner: ServiceOwner, service: &ObjectKey) -> Vec<&Arc<EndpointSlice>> {
         let first = SliceKey { owner, service: service.clone(), slice: Arc::from("") };
         let mut slices: Vec<&Arc<EndpointSlice>> = self
@@ -283,7 +270,6 @@ impl Resources {
 
     /// The look-ups whose result differs between `self` and `newer`. The current time isn't a look-up: results that
     /// depend on it record when they expire ([`Fleet::holds_until`](crate::gatewayapi::fleets::fleet::Fleet)).
-    #[must_use]
     pub fn changed_reads(&self, newer: &Self) -> FxHashSet<Read> {
         let mut reads = self.changed_reads_by_key(newer);
         for Change { key: _, old, new } in self.gateways.changes(&newer.gateways) {

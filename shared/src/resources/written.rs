@@ -43,13 +43,11 @@ impl WrittenObjects {
     }
 
     /// The object of `kind` (as in a manifest) under `key`.
-    #[must_use]
     pub fn get(&self, kind: &str, key: &ObjectKey) -> Option<&Arc<Written>> {
         self.by_id.get(&WrittenId { kind: WrittenKind::named(kind)?, key: key.clone() })
     }
 
     /// The object with this identity.
-    #[must_use]
     pub fn with_id(&self, id: &WrittenId) -> Option<&Arc<Written>> {
         self.by_id.get(id)
     }
@@ -66,13 +64,11 @@ impl WrittenObjects {
     }
 
     /// How many there are.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.by_id.len()
     }
 
     /// Whether there are none.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.by_id.is_empty()
     }

@@ -72,7 +72,6 @@ impl FieldError {
 
 impl Definition {
     /// The definition of a kind, if there is one; Kubernetes' built-in kinds have none.
-    #[must_use]
     pub fn of(api_version: &str, kind: &str) -> Option<Arc<Self>> {
         static KNOWN: Mutex<Known> = Mutex::new(BTreeMap::new());
         let (group, version) = api_version.split_once('/')?;

@@ -43,7 +43,6 @@ pub struct DesiredStatus {
 
 /// The status to write instead of `current`, given that `controller` (us) wants `desired`; `None` if only timestamps
 /// would change. Conditions whose status is unchanged keep their `lastTransitionTime`; others get `now` (RFC 3339).
-#[must_use]
 pub fn merge(
     claim: StatusOwnership,
     current: Option<&Value>,

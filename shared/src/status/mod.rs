@@ -13,7 +13,6 @@ const CUT: &str = " (cut short)";
 /// A condition for generation `generation` of an object, without a timestamp; the status writer adds that.
 ///
 /// An object that didn't come from an API server has generation 0, and its conditions have no `observedGeneration`.
-#[must_use]
 pub fn condition(
     kind: &str,
     status: ConditionStatus,
@@ -32,13 +31,11 @@ pub fn condition(
 }
 
 /// A condition with status `True`.
-#[must_use]
 pub fn holds(kind: &str, reason: &str, message: impl Into<String>, generation: i64) -> Condition {
     condition(kind, ConditionStatus::True, reason, message, generation)
 }
 
 /// A condition with status `False`.
-#[must_use]
 pub fn fails(kind: &str, reason: &str, message: impl Into<String>, generation: i64) -> Condition {
     condition(kind, ConditionStatus::False, reason, message, generation)
 }
@@ -52,13 +49,11 @@ pub fn set(conditions: &mut Vec<Condition>, new: Condition) {
 }
 
 /// The condition of this type.
-#[must_use]
 pub fn find<'a>(conditions: &'a [Condition], kind: &str) -> Option<&'a Condition> {
     conditions.iter().find(|condition| condition.r#type == kind)
 }
 
 /// Whether the condition of this type is there and true.
-#[must_use]
 pub fn is_true(conditions: &[Condition], kind: &str) -> bool {
     find(conditions, kind).is_some_and(|condition| condition.status == ConditionStatus::True)
 }

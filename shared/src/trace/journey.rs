@@ -103,7 +103,6 @@ pub struct Noted {
 impl Journey {
     /// How `changes` of `object`, newest first, propagated. `live` has the times they reached the proxies, and the
     /// proxies' current state for the clusters in `concern`.
-    #[must_use]
     pub fn new(object: Subject, since: u64, changes: &[Noted], live: &LiveEvidence, concern: &Concern) -> Self {
         // The proxies' current state only applies to the latest change.
         let now = |index: usize| (index == 0).then_some(concern);

@@ -162,7 +162,6 @@ pub struct Observed {
 
 impl Observed {
     /// Whether the response is as predicted and isn't a server error.
-    #[must_use]
     pub fn is_well(&self) -> bool {
         self.differences.is_empty() && self.response.as_ref().is_some_and(|response| response.status < 500)
     }
@@ -251,13 +250,11 @@ impl Trace {
     }
 
     /// The route that takes the request.
-    #[must_use]
     pub fn winner(&self) -> Option<&Considered> {
         self.considered.iter().find(|route| route.taken)
     }
 
     /// Whether the client gets the intended response: a backend's, or one from Envoy that isn't an error.
-    #[must_use]
     pub fn is_well(&self) -> bool {
         self.cause.is_none() && self.answer.status.is_none_or(|status| status < 500)
     }

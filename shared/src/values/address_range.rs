@@ -16,7 +16,6 @@ pub struct AddressRange {
 
 impl AddressRange {
     /// Parses a range; `None` if it is invalid.
-    #[must_use]
     pub fn read(text: &str) -> Option<Self> {
         let (address, length) = text.split_once('/')?;
         let (address, length): (IpAddr, u8) = (address.parse().ok()?, length.parse().ok()?);

@@ -58,7 +58,6 @@ pub fn check(code: &str, check: Check) -> Result<(), String> {
 }
 
 /// The script with misspelt names of Envoy's entry points corrected; `None` if there are none.
-#[must_use]
 pub fn meant(code: &str) -> Option<String> {
     let plain = |name: &str| name.replace('_', "").to_lowercase().trim_end_matches('s').to_owned();
     let mut meant = code.to_owned();

@@ -27,13 +27,11 @@ impl RegularExpression {
     }
 
     /// The expression for `text`, where each `*` stands for anything.
-    #[must_use]
     pub fn of_wildcard(text: &str) -> Self {
         Self(text.split('*').map(quoted).collect::<Vec<_>>().join(".*"))
     }
 
     /// A likely correction of an invalid expression: closes its last bracket, or converts it from a glob pattern.
-    #[must_use]
     pub fn meant(text: &str) -> Option<Self> {
         let closed = [")", "]"].iter().filter(|_| !text.ends_with('\\')).map(|bracket| format!("{text}{bracket}"));
         let closed = closed.filter_map(|text| Self::new(text).ok()).next();
@@ -41,14 +39,12 @@ impl RegularExpression {
     }
 
     /// The compiled expression, which matches what Envoy would match. `None` if it is too large to compile here.
-    #[must_use]
     pub fn compiled(&self) -> Option<Regex> {
         const LARGEST: usize = 64 << 20;
         RegexBuilder::new(&re2::in_rust(&self.0).ok()?).size_limit(LARGEST).build().ok()
     }
 
     /// The expression as written.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -69,7 +65,6 @@ impl From<RegularExpression> for String {
 }
 
 /// Escapes the RE2 metacharacters in `text`, as Go's `regexp.QuoteMeta` does.
-#[must_use]
 pub fn quoted(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 4);
     for character in text.chars() {
@@ -84,7 +79,6 @@ pub fn quoted(text: &str) -> String {
 /// An expression that matches `path` with any query and, as a prefix, with further segments: /a is a prefix of /a/b but
 /// not of /ab. Over HTTP/2 a query may contain invalid UTF-8, which `.` doesn't match; a `strict` expression matches
 /// that too.
-#[must_use]
 pub fn of_path(path: &str, is_prefix: bool, strict: bool) -> String {
     let rest = if strict { r"\C*" } else { ".*" };
     let (path, below) =

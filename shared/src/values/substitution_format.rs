@@ -23,7 +23,6 @@ impl SubstitutionFormat {
     }
 
     /// The text as written.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -63,7 +63,6 @@ pub struct Unknown {
 }
 
 /// The first name that Envoy doesn't have.
-#[must_use]
 pub fn unknown(ciphers: &[String], curves: &[String], signatures: &[String]) -> Option<Unknown> {
     let of = |field, what: &str, names: &[String], is_known: fn(&str) -> bool| {
         let (index, name) = names.iter().enumerate().find(|(_, name)| !is_known(name))?;

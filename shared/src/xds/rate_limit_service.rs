@@ -19,7 +19,6 @@ pub const TYPE_URL: &str = "type.googleapis.com/ratelimit.config.ratelimit.v3.Ra
 
 /// The configurations of all domains that the routes of `listeners` use. A domain shared by several fleets appears
 /// once: the service rejects everything if a domain is duplicated.
-#[must_use]
 pub fn configurations<'i>(listeners: impl IntoIterator<Item = &'i HttpListener>) -> Vec<Any> {
     let mut domains: BTreeMap<String, Node> = BTreeMap::new();
     for listener in listeners {

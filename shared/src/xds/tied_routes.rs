@@ -23,7 +23,6 @@ use super::table::{Resource, ResourceType, Table};
 const BEFORE_MARK: char = '~';
 
 /// A route configuration's name without the filter hash, as Envoy Gateway names it.
-#[must_use]
 pub fn plain_name(name: &str) -> &str {
     name.split_once(BEFORE_MARK).map_or(name, |(plain, _)| plain)
 }

@@ -83,7 +83,6 @@ pub fn translate(ir: &Arc<Xds>, options: &Options, cache: &mut Cache) -> Result<
 impl Draft {
     /// Applies extension server hooks, using the `answers` received so far, and patches. `judged` caches the validation
     /// of these answers; the result doesn't depend on it.
-    #[must_use]
     pub fn finish(&self, options: &Options, answers: &Answers, judged: &mut ValidationCache) -> Translated {
         let Self { ir, table, problems } = self;
         let (mut table, mut patched) = (table.clone(), Vec::new());

@@ -70,19 +70,16 @@ impl Case {
     }
 
     /// What `manifests` become that a cluster has stored.
-    #[must_use]
     pub fn translated(&self, manifests: &str) -> Outcome {
         self.outcome(decode::manifests(&self.name, manifests))
     }
 
     /// What `manifests` become that somebody applies: with defaults, and without what breaks the definitions' rules.
-    #[must_use]
     pub fn applied(&self, manifests: &str) -> Outcome {
         self.outcome(decode::applied(&self.name, manifests))
     }
 
     /// What is said of the objects.
-    #[must_use]
     pub fn statuses(&self, outcome: &Outcome) -> Vec<ObjectStatus> {
         object_statuses(&outcome.resources, &self.config, &outcome.translation, None, &outcome.served())
     }

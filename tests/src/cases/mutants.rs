@@ -35,7 +35,6 @@ pub struct Mutant {
 impl Mutant {
     /// The routes whose status is another one than without the change, though the change is none of theirs. `outcome` is
     /// what the mutant became.
-    #[must_use]
     pub fn neighbours_told_otherwise(&self, case: &Case, outcome: &Outcome) -> Vec<String> {
         // A policy that goes from one route to another changes both.
         if !ALONE.contains(&self.kind.as_str()) || self.change.contains(" spec.target") {

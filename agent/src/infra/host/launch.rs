@@ -24,7 +24,6 @@ pub struct Launch {
 
 impl Launch {
     /// The instance's identity: equal launches are one instance, so that a restarted agent finds the Envoy it left.
-    #[must_use]
     pub fn digest(&self) -> String {
         let Self { ir_key, envoy, arguments, bootstrap, drain_timeout_ms, grace_ms } = self;
         let text = format!(
@@ -42,7 +41,6 @@ pub struct InstanceDir(PathBuf);
 
 impl InstanceDir {
     /// The directory of the instance `digest` of the fleet `ir_key`.
-    #[must_use]
     pub fn of(state: &Path, ir_key: &str, digest: &str) -> Self {
         let fleet: String =
             ir_key.chars().map(|c| if c.is_ascii_alphanumeric() || c == '-' || c == '.' { c } else { '_' }).collect();
@@ -50,13 +48,11 @@ impl InstanceDir {
     }
 
     /// An existing instance directory.
-    #[must_use]
     pub const fn at(path: PathBuf) -> Self {
         Self(path)
     }
 
     /// Every instance directory under `state` that has a launch file.
-    #[must_use]
     pub fn all(state: &Path) -> Vec<Self> {
         let mut found: Vec<Self> = directories(&state.join("fleets"))
             .flat_map(|fleet| directories(&fleet).collect::<Vec<_>>())
@@ -68,49 +64,41 @@ impl InstanceDir {
     }
 
     /// The directory itself.
-    #[must_use]
     pub fn path(&self) -> &Path {
         &self.0
     }
 
     /// The launch file, written by the agent.
-    #[must_use]
     pub fn launch(&self) -> PathBuf {
         self.0.join("launch.json")
     }
 
     /// The bootstrap file, written by the guard.
-    #[must_use]
     pub fn bootstrap(&self) -> PathBuf {
         self.0.join("bootstrap.yaml")
     }
 
     /// Where Envoy writes the address of its admin interface.
-    #[must_use]
     pub fn admin_address(&self) -> PathBuf {
         self.0.join("admin-address")
     }
 
     /// Locked by the guard as long as it lives; holds its process id.
-    #[must_use]
     pub fn lock(&self) -> PathBuf {
         self.0.join("guard.lock")
     }
 
     /// The socket the guard listens on.
-    #[must_use]
     pub fn socket(&self) -> PathBuf {
         self.0.join("guard.sock")
     }
 
     /// The guard's own log file.
-    #[must_use]
     pub fn guard_log(&self) -> PathBuf {
         self.0.join("guard.log")
     }
 
     /// Envoy's log file.
-    #[must_use]
     pub fn envoy_log(&self) -> PathBuf {
         self.0.join("envoy.log")
     }

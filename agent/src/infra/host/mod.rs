@@ -117,7 +117,6 @@ impl Host {
     }
 
     /// A watch of the running fleets.
-    #[must_use]
     pub fn status(&self) -> watch::Receiver<HostStatus> {
         self.status.clone()
     }

@@ -16,7 +16,6 @@ pub const XDS_SOCKET: &str = "sockets/xds.sock";
 
 /// Plans the Envoy for `fleet`, with its xDS server at `xds`, or on the state directory's socket if `None`. Also
 /// returns messages about settings that could not be applied.
-#[must_use]
 pub fn plan(fleet: &ProxyInfra, xds: Option<SocketAddr>, drain_timeout: Duration) -> (Proxy, Vec<String>) {
     let nothing = EnvoyProxySpec::default();
     let spec = fleet.config.as_ref().map_or(&nothing, |config| &config.spec);

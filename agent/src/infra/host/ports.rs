@@ -31,7 +31,6 @@ pub struct Ports {
 
 impl Ports {
     /// Loads the owners that an earlier agent saved in this state directory.
-    #[must_use]
     pub fn read(state_dir: PathBuf) -> Self {
         let text = std::fs::read(state_dir.join(FILE)).unwrap_or_default();
         Self { owners: serde_json::from_slice(&text).unwrap_or_default(), state_dir }

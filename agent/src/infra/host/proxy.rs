@@ -30,7 +30,6 @@ pub struct Proxy {
 
 impl Proxy {
     /// The launch parameters for running it with the binary `envoy`.
-    #[must_use]
     pub fn launch(&self, envoy: &EnvoyBinary, grace: Duration) -> Launch {
         let Self {
             ir_key,

@@ -17,7 +17,6 @@ pub struct Memory {
 
 impl Memory {
     /// Keeps the copies in `folder`.
-    #[must_use]
     pub const fn new(folder: PathBuf) -> Self {
         Self { folder: Some(folder) }
     }

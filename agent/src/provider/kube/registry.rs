@@ -143,7 +143,6 @@ impl Watched {
 }
 
 /// The API resource of a kind; `group` is empty for the core group.
-#[must_use]
 pub fn api_resource(group: &str, version: &str, kind: &str, plural: &str) -> ApiResource {
     ApiResource {
         group: group.to_owned(),

@@ -69,20 +69,17 @@ type Entry = SeenObject;
 
 impl SeenObject {
     /// An object of this version and with this status.
-    #[must_use]
     pub fn new(resource_version: &str, status: Option<&Value>) -> Self {
         let status = status.and_then(|status| serde_json::to_vec(status).ok()).unwrap_or_default();
         Self { resource_version: resource_version.into(), status: status.into() }
     }
 
     /// The status; `None` where the object has none.
-    #[must_use]
     pub fn status(&self) -> Option<Value> {
         serde_json::from_slice(&self.status).ok()
     }
 
     /// The latest generation that `controller` has observed, according to the status.
-    #[must_use]
     pub fn observed_by(&self, controller: &str) -> Option<i64> {
         serde_json::from_slice::<Observed>(&self.status).ok()?.by(controller)
     }
@@ -90,19 +87,16 @@ impl SeenObject {
 
 impl StatusCache {
     /// The object of `kind` (as in a manifest) under `key`; `None` if our watches don't know it.
-    #[must_use]
     pub fn get(&self, kind: &str, key: &ObjectKey) -> Option<SeenObject> {
         self.0.read().unwrap_or_else(PoisonError::into_inner).by_kind.get(kind)?.get(key).cloned()
     }
 
     /// The status the object has now; `None` if it has none, or our watches don't know the object.
-    #[must_use]
     pub fn status(&self, kind: &str, key: &ObjectKey) -> Option<Value> {
         self.get(kind, key)?.status()
     }
 
     /// Whether our watches know the object.
-    #[must_use]
     pub fn exists(&self, kind: &str, key: &ObjectKey) -> bool {
         let objects = self.0.read().unwrap_or_else(PoisonError::into_inner);
         objects.by_kind.get(kind).is_some_and(|kind| kind.contains_key(key))
@@ -110,7 +104,6 @@ impl StatusCache {
 
     /// The version in which objects of `kind` are watched, which is one in which they can be written; `None` if they
     /// aren't watched.
-    #[must_use]
     pub fn version(&self, kind: &str) -> Option<&'static str> {
         self.0.read().unwrap_or_else(PoisonError::into_inner).versions.get(kind).copied()
     }
@@ -121,7 +114,6 @@ impl StatusCache {
     }
 
     /// The version and plural for writing an object of an extension server's kind; `None` if the kind isn't watched.
-    #[must_use]
     pub fn extension(&self, key: &ObjectKey) -> Option<(&'static str, &'static str)> {
         let objects = self.0.read().unwrap_or_else(PoisonError::into_inner);
         objects.extensions.iter().find(|(prefix, _)| key.name.starts_with(**prefix)).map(|(_, names)| *names)
@@ -134,7 +126,6 @@ impl StatusCache {
     }
 
     /// Subscribes to all status changes from now on.
-    #[must_use]
     pub fn changes(&self) -> SeenChanges {
         let changed = Arc::<Changed>::default();
         let mut objects = self.0.write().unwrap_or_else(PoisonError::into_inner);

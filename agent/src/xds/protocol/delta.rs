@@ -75,7 +75,6 @@ fn held_by_client(name: &str, version: &str) -> Resource {
 }
 
 /// The response on the wire.
-#[must_use]
 pub fn response(push: &Push) -> DeltaDiscoveryResponse {
     DeltaDiscoveryResponse {
         system_version_info: push.version_info.clone(),

@@ -21,7 +21,6 @@ const ONE_BY_ONE: [&str; 2] = ["Error adding/updating cluster(s) ", "Error addin
 const CUT_OFF: &str = "...(truncated)";
 
 /// Parses `text`, Envoy's error message for a response that carried `names`.
-#[must_use]
 pub fn read(text: &str, names: &[Arc<str>]) -> Verdict {
     if let [only] = names {
         return Verdict { guilty: vec![Arc::clone(only)], rest_applied: true };
@@ -39,7 +38,6 @@ pub fn read(text: &str, names: &[Arc<str>]) -> Verdict {
 }
 
 /// Whether `text` rejects the listener `name` because its port is in use, which may be temporary.
-#[must_use]
 pub fn lacks_port(text: &str, name: &str) -> bool {
     // Each listener has a line of its own, unless there is only one.
     let mut lines = text.lines().filter(|line| taken_address(line).is_some());

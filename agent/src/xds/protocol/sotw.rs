@@ -51,7 +51,6 @@ impl Stream {
 }
 
 /// The response on the wire.
-#[must_use]
 pub fn response(push: &Push) -> DiscoveryResponse {
     DiscoveryResponse {
         version_info: push.version_info.clone(),

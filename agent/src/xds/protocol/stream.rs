@@ -190,7 +190,6 @@ pub struct Stream {
 
 impl Stream {
     /// A new stream, before any request.
-    #[must_use]
     pub const fn new(behaviour: Behaviour) -> Self {
         Self { behaviour, snapshot: None, types: BTreeMap::new(), resumed_at: None, responses: 0, usages: Vec::new() }
     }
@@ -208,7 +207,6 @@ impl Stream {
     }
 
     /// When to call [`Self::poll`] again though nothing happened.
-    #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         let held = self.types.values().flat_map(|state| state.held.values()).filter_map(|hold| hold.until);
         let rejected = self.types.values().flat_map(|state| state.rejected.values());
@@ -235,7 +233,6 @@ impl Stream {
     }
 
     /// How many resources of `kind` the proxy subscribes to; `None` if it never asked for the type.
-    #[must_use]
     pub fn subscribed(&self, kind: ResourceType) -> Option<usize> {
         let state = self.types.get(&kind)?;
         let all = self.snapshot.as_ref().map_or(0, |snapshot| snapshot.table.of(kind).len());
@@ -244,7 +241,6 @@ impl Stream {
 
     /// The current version of `kind`, if the proxy is fully up to date with it: nothing is in flight, held or rejected.
     /// A proxy that reconnects up to date gets there without any ACK on this stream.
-    #[must_use]
     pub fn settled(&self, kind: ResourceType) -> Option<String> {
         let state = self.types.get(&kind)?;
         let TypeState { dirty, asked, owes_answer, in_flight, rejected, suspects, held, resumes, .. } = state;
@@ -255,7 +251,6 @@ impl Stream {
     }
 
     /// Whether nothing is in flight or waiting to be sent.
-    #[must_use]
     pub fn is_quiet(&self) -> bool {
         self.types.values().all(|state| state.in_flight.is_empty() && state.dirty.is_empty())
     }

@@ -32,19 +32,16 @@ pub struct Shift {
 
 impl Subscription {
     /// Whether the resource `name` is asked for.
-    #[must_use]
     pub fn wants(&self, name: &str) -> bool {
         self.wildcard || self.names.contains(name)
     }
 
     /// Whether all resources are asked for.
-    #[must_use]
     pub const fn is_wildcard(&self) -> bool {
         self.wildcard
     }
 
     /// The resources asked for by name.
-    #[must_use]
     pub const fn names(&self) -> &BTreeSet<Arc<str>> {
         &self.names
     }

@@ -104,19 +104,16 @@ const HEALTH: &[Checker] = &[
 ];
 
 /// Runs the preflight checks.
-#[must_use]
 pub fn all(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
     CHECKS.iter().flat_map(|check| check(facts, plan)).collect()
 }
 
 /// Runs the health checks of a running installation.
-#[must_use]
 pub fn health(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
     HEALTH.iter().flat_map(|check| check(facts, plan)).collect()
 }
 
 /// The machine-readable result: the checks, and the objects that would be served differently.
-#[must_use]
 pub fn document(checks: &[Check], differences: &Differences) -> InstallationCheck {
     let checked = |Check { mark, text, fix }: &Check| {
         let state = match mark {
@@ -143,13 +140,11 @@ pub fn document(checks: &[Check], differences: &Differences) -> InstallationChec
 }
 
 /// Whether no check failed.
-#[must_use]
 pub fn allow(checks: &[Check]) -> bool {
     checks.iter().all(|check| check.mark != Mark::No)
 }
 
 /// The results as text, one or more lines per check.
-#[must_use]
 pub fn lines(checks: &[Check], style: &Style) -> String {
     let mut lines = String::new();
     for Check { mark, text, fix } in checks {

@@ -169,7 +169,6 @@ pub(super) fn fleet(facts: &Facts, _: &Plan<'_>) -> Vec<Check> {
 }
 
 /// The checks for an agent outside a cluster: whether it responds, its version and its proxies.
-#[must_use]
 pub fn outside_of_clusters(agent: &Known<Found>, proxies: &Known<ProxyList>) -> Vec<Check> {
     match agent {
         Ok(found) => {

@@ -5,7 +5,6 @@
 pub struct Version(pub u64, pub u64, pub u64, pub bool);
 
 /// Reads `v1.2.3`, `1.34.1+k3s1`, `v1.6.0-rc.1`, `1.34`.
-#[must_use]
 pub fn version(text: &str) -> Option<Version> {
     let text = text.trim().trim_start_matches('v');
     let text = text.split('+').next()?;

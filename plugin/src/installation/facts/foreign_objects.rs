@@ -59,7 +59,6 @@ fn is_foreign(resource: &ApiResource, metadata: &ObjectMeta, namespaced: &BTreeS
 }
 
 /// A short phrase for why the contents of a namespace are unknown.
-#[must_use]
 pub fn unknown(failure: &Failure) -> String {
     format!("of which nobody knows what is in it ({failure})")
 }

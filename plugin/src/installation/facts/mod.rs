@@ -191,7 +191,6 @@ pub const EXTENSIONS: &str = "gateway.envoyproxy.io";
 
 impl Definition {
     /// The definition in a document.
-    #[must_use]
     pub fn of(value: &Value) -> Self {
         let stored = value.pointer("/status/storedVersions").and_then(Value::as_array);
         Self {
@@ -218,7 +217,6 @@ async fn control_planes(cluster: &Cluster) -> Result<Option<Vec<ControlPlane>>, 
 
 impl ControlPlane {
     /// The control plane whose Deployment this is.
-    #[must_use]
     pub fn of(deployment: &Value) -> Self {
         let selector = deployment.pointer("/spec/selector/matchLabels").and_then(Value::as_object);
         let image = deployment.pointer("/spec/template/spec/containers/0/image").and_then(Value::as_str);
@@ -237,7 +235,6 @@ impl ControlPlane {
     }
 
     /// Whether we installed it.
-    #[must_use]
     pub fn is_ours(&self) -> bool {
         self.managed_by.as_deref() == Some(MANAGER)
     }
@@ -260,7 +257,6 @@ async fn classes(cluster: &Cluster) -> Result<Vec<Class>, Failure> {
 
 impl Class {
     /// The class in a document.
-    #[must_use]
     pub fn of(value: &Value) -> Self {
         let conditions = value.pointer("/status/conditions").and_then(Value::as_array);
         let accepted = conditions.into_iter().flatten().any(|condition| {
@@ -348,7 +344,6 @@ async fn safe_upgrades(cluster: &Cluster) -> Result<bool, Failure> {
 
 impl Facts {
     /// Whether there are definitions of the Gateway API.
-    #[must_use]
     pub fn has_gateway_api(&self) -> bool {
         let mut names = self.definitions.iter().flatten().map(|(name, _)| name);
         names.any(|name| name.strip_suffix(GATEWAY_API).is_some_and(|rest| rest.ends_with('.')))

@@ -40,7 +40,6 @@ pub async fn control_planes(cluster: &Cluster) -> Result<Vec<Value>, Failure> {
 
 /// The instance labels of the installation in `namespace`: from its existing objects, or derived from the namespace if
 /// it has none.
-#[must_use]
 pub fn instances(marked: &[(InstallKind, Value)], namespace: &str) -> BTreeSet<String> {
     let its = marked.iter().filter(|(kind, value)| names(*kind, value) == Some(namespace));
     let found: BTreeSet<String> = its.filter_map(|(_, value)| instance(value).map(str::to_owned)).collect();
@@ -51,7 +50,6 @@ pub fn instances(marked: &[(InstallKind, Value)], namespace: &str) -> BTreeSet<S
 ///
 /// A role belongs to the installation whose bindings refer to it. A role without a binding is left over from an
 /// incomplete installation, which its instance label identifies.
-#[must_use]
 pub fn of(marked: &[(InstallKind, Value)], namespace: &str) -> Vec<Key> {
     let instances = instances(marked, namespace);
     let is_its = |(kind, value): &&(InstallKind, Value)| match kind {
@@ -92,7 +90,6 @@ fn gives(binding: &Value, kind: InstallKind, value: &Value) -> bool {
 }
 
 /// The instance an object is labelled with.
-#[must_use]
 pub fn instance(value: &Value) -> Option<&str> {
     value.pointer("/metadata/labels")?.get(INSTANCE)?.as_str()
 }
@@ -117,7 +114,6 @@ impl Neighbour {
     }
 
     /// Whether GatewayClasses with this controller name may belong to it.
-    #[must_use]
     pub fn may_answer(&self, controller_name: &str) -> bool {
         self.config.as_ref().is_none_or(|config| config.controller_name() == controller_name)
     }
@@ -125,7 +121,6 @@ impl Neighbour {
 
 /// Whether proxies in `place` belong to the control plane in `namespace`. Without its configuration it is unknown where
 /// it put them, so it owns those that can't belong to any other.
-#[must_use]
 pub fn has_fleet(namespace: &str, config: Option<&EnvoyGateway>, neighbours: &[Neighbour], place: &str) -> bool {
     let beside_gateways = config.filter(|config| config.gateway_namespace_mode());
     let watched = beside_gateways.map(EnvoyGateway::watched_namespaces);
@@ -151,7 +146,6 @@ pub async fn neighbours(cluster: &Cluster, namespace: &str) -> Result<Vec<Neighb
 }
 
 /// The configuration in a ConfigMap, if it is valid.
-#[must_use]
 pub fn configuration(config_map: &Value) -> Option<Arc<EnvoyGateway>> {
     let text = Earlier::of(None, Some(config_map)).config?;
     ConfigFile::read("", &text).ok().map(|config| config.file)

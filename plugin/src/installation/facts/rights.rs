@@ -24,7 +24,6 @@ pub struct Right {
 }
 
 /// The permissions needed to apply `objects`, to watch the agent's rollout and, for a take-over, to write the backup.
-#[must_use]
 pub fn rights(objects: &[InstallObject], take_over: bool) -> BTreeSet<Right> {
     let mut rights = of_objects(objects);
     let namespace = objects.iter().find(|object| object.kind == InstallKind::Deployment);

@@ -89,7 +89,6 @@ async fn leader(cluster: &Cluster, namespace: &str) -> Result<Option<Leader>, Fa
 
 impl Leader {
     /// Reads a Lease.
-    #[must_use]
     pub fn of(lease: &Value) -> Self {
         let text = |field: &str| lease.pointer(&format!("/spec/{field}")).and_then(Value::as_str).unwrap_or_default();
         let renewed = text("renewTime").parse::<Timestamp>().map_or(0, |time| time.unix_seconds());

@@ -20,7 +20,6 @@ pub struct Running {
 
 impl Running {
     /// Begins a step.
-    #[must_use]
     pub fn start(words: &str) -> Self {
         let spinner = stderr().is_terminal().then(|| {
             let spinner = ProgressBar::new_spinner();

@@ -24,7 +24,6 @@ pub struct Crashed {
 }
 
 /// The rollout progress of `deployment`, given its `pods`.
-#[must_use]
 pub fn progress(deployment: &Deployment, pods: &[Pod]) -> Progress {
     let wanted = deployment.spec.as_ref().and_then(|spec| spec.replicas).unwrap_or(1);
     let status = deployment.status.clone().unwrap_or_default();
@@ -59,7 +58,6 @@ pub fn progress(deployment: &Deployment, pods: &[Pod]) -> Progress {
 }
 
 /// Why pods aren't ready, preferring reasons that won't resolve by themselves.
-#[must_use]
 pub fn waiting(pods: &[Pod]) -> Option<String> {
     pods.iter().find_map(obstacle).or_else(|| pods.iter().find_map(patience))
 }
@@ -124,7 +122,6 @@ fn times(count: i32) -> String {
 }
 
 /// The first pod with an unready container that is running or has terminated, and so has a log.
-#[must_use]
 pub fn crashed(pods: &[Pod]) -> Option<Crashed> {
     pods.iter().find_map(|pod| {
         let containers = pod.status.as_ref()?.container_statuses.as_ref()?;

@@ -12,7 +12,6 @@ use crate::render::table::table as rows;
 const SHOWN: usize = 4;
 
 /// The levels as a table.
-#[must_use]
 pub fn table(list: &LogLevelList, style: &Style, wide: bool) -> String {
     let line = |item: &ProxyLevels| {
         let ProxyLevels { proxy, configured, others, resets_in_seconds } = item;

@@ -17,7 +17,6 @@ use crate::render::table::{state, table as rows};
 const FINGERPRINT: usize = 23;
 
 /// The proxies' resources of one type, with one line per part of a resource.
-#[must_use]
 pub fn table(list: &ResourceList, kind: Resource, style: &Style, wide: bool) -> String {
     let mut header = match kind {
         Resource::Listener => vec!["LISTENER", "TAKES", "STATE", "LEADS TO"],
@@ -94,7 +93,6 @@ const fn sign(state: Option<HeldState>) -> (Mark, &'static str) {
 }
 
 /// What differs, resource by resource and field by field: what is served, then what proxies have.
-#[must_use]
 pub fn differences(list: &ResourceList, style: &Style) -> String {
     let mut text = String::new();
     for item in &list.items {
@@ -122,7 +120,6 @@ pub fn differences(list: &ResourceList, style: &Style) -> String {
 }
 
 /// What is served, a line for each resource.
-#[must_use]
 pub fn versions(list: &ResourceList, style: &Style, wide: bool) -> String {
     if list.items.is_empty() {
         return String::new();
@@ -149,7 +146,6 @@ pub fn versions(list: &ResourceList, style: &Style, wide: bool) -> String {
 }
 
 /// A document as lines of path and value.
-#[must_use]
 pub fn fields(title: &str, document: &Value, style: &Style, wide: bool) -> String {
     let lines = leaves(document).into_iter().map(|(path, value)| vec![Cell::new(path), Cell::new(value)]);
     format!("{}\n{}", style.paint(Tone::Strong, title), rows(vec!["FIELD", "VALUE"], lines, style, wide))

@@ -15,7 +15,6 @@ pub struct History(BTreeMap<Place, Vec<u64>>);
 
 impl History {
     /// Builds the history from the steps of a window.
-    #[must_use]
     pub fn of(steps: &[Traffic]) -> Self {
         let mut history: BTreeMap<Place, Vec<u64>> = BTreeMap::new();
         for (index, step) in steps.iter().enumerate() {
@@ -32,7 +31,6 @@ impl History {
 
 /// The stats as a table: Gateways, Routes, then backends, each with errors first. Proxies that didn't respond are
 /// listed below.
-#[must_use]
 pub fn table(traffic: &Traffic, history: &History, style: &Style, wide: bool) -> String {
     let mut header = vec!["PLACE", "RATE", "ERRORS", "P50", "P99", "COURSE"];
     if wide {

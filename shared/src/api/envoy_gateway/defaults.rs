@@ -61,26 +61,22 @@ impl EnvoyGateway {
     }
 
     /// The `controllerName` of the GatewayClasses that the agent manages.
-    #[must_use]
     pub fn controller_name(&self) -> &str {
         self.gateway.as_ref().and_then(|gateway| gateway.controller_name.as_deref()).unwrap_or(CONTROLLER_NAME)
     }
 
     /// The Kubernetes provider settings.
-    #[must_use]
     pub fn kubernetes(&self) -> Option<&EnvoyGatewayKubernetesProvider> {
         self.provider.as_ref()?.kubernetes.as_ref()
     }
 
     /// The explicit list of watched namespaces; empty if the watch is not limited to a list. As in Envoy Gateway, the
     /// list applies only with watch type `Namespaces`.
-    #[must_use]
     pub fn watched_namespaces(&self) -> &[String] {
         self.watch("Namespaces").map_or(&[], |watch| &watch.namespaces)
     }
 
     /// The label selector for watched namespaces, with watch type `NamespaceSelector`. An empty selector yields `None`.
-    #[must_use]
     pub fn watched_labels(&self) -> Option<&LabelSelector> {
         let selector = self.watch("NamespaceSelector")?.namespace_selector.as_ref();
         selector.filter(|it| !it.match_labels.is_empty() || !it.match_expressions.is_empty())
@@ -92,14 +88,12 @@ impl EnvoyGateway {
     }
 
     /// Whether fleets run in the namespace of their Gateway.
-    #[must_use]
     pub fn gateway_namespace_mode(&self) -> bool {
         self.kubernetes().and_then(|kubernetes| kubernetes.deploy.as_ref()).and_then(|deploy| deploy.r#type)
             == Some(KubernetesDeployModeType::GatewayNamespace)
     }
 
     /// Whether a flag is on: `disabled` takes precedence over `enabled`, and `enabled` over the default.
-    #[must_use]
     pub fn runtime_flag(&self, flag: &RuntimeFlag) -> bool {
         let empty = RuntimeFlags::default();
         let RuntimeFlags { enabled, disabled } = self.runtime_flags.as_ref().unwrap_or(&empty);
@@ -107,25 +101,21 @@ impl EnvoyGateway {
     }
 
     /// The extension servers, from either `extensionManagers` or `extensionManager`.
-    #[must_use]
     pub fn extension_managers(&self) -> &[ExtensionManager] {
         if self.extension_managers.is_empty() { self.extension_manager.as_slice() } else { &self.extension_managers }
     }
 
     /// Whether objects and infrastructure are in a cluster.
-    #[must_use]
     pub fn runs_on_kubernetes(&self) -> bool {
         self.provider.as_ref().is_none_or(EnvoyGatewayProvider::runs_on_kubernetes)
     }
 
     /// Whether the fleets run as processes on this host.
-    #[must_use]
     pub fn runs_on_host(&self) -> bool {
         self.infrastructure_type() == Some(InfrastructureProviderType::Host)
     }
 
     /// Whether a remote infrastructure provider runs the fleets.
-    #[must_use]
     pub fn infra_is_remote(&self) -> bool {
         self.infrastructure_type() == Some(InfrastructureProviderType::Remote)
     }
@@ -138,7 +128,6 @@ impl EnvoyGateway {
 
 impl EnvoyGatewayProvider {
     /// Whether objects come from a cluster.
-    #[must_use]
     pub fn runs_on_kubernetes(&self) -> bool {
         match self.r#type {
             ProviderType::Kubernetes => true,
@@ -165,7 +154,6 @@ impl EnvoyGatewayProvider {
 
 impl ExtensionApiSettings {
     /// Whether Lua in EnvoyExtensionPolicies is rejected. It is, unless `enableLua` is true or `disableLua` is false.
-    #[must_use]
     pub fn lua_disabled(&self) -> bool {
         !self.enable_lua && self.disable_lua.unwrap_or(true)
     }

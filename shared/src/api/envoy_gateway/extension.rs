@@ -45,7 +45,6 @@ pub struct GroupVersionKind {
 
 impl GroupVersionKind {
     /// The plural resource name for URLs, derived the way CRD generators do it, since API discovery may be unavailable.
-    #[must_use]
     pub fn plural(&self) -> String {
         let kind = self.kind.to_lowercase();
         match kind.strip_suffix('y') {

@@ -18,13 +18,11 @@ pub const GATEWAY_GROUP: &str = "gateway.networking.k8s.io";
 
 impl ParentReference {
     /// The parent's group; that of the Gateway API when absent.
-    #[must_use]
     pub fn group(&self) -> &str {
         self.group.as_deref().unwrap_or(GATEWAY_GROUP)
     }
 
     /// The parent's kind; Gateway when absent.
-    #[must_use]
     pub fn kind(&self) -> &str {
         self.kind.as_deref().unwrap_or("Gateway")
     }
@@ -32,13 +30,11 @@ impl ParentReference {
 
 impl BackendObjectReference {
     /// The backend's group; the core group when absent.
-    #[must_use]
     pub fn group(&self) -> &str {
         self.group.as_deref().unwrap_or_default()
     }
 
     /// The backend's kind; Service when absent.
-    #[must_use]
     pub fn kind(&self) -> &str {
         self.kind.as_deref().unwrap_or("Service")
     }
@@ -46,19 +42,16 @@ impl BackendObjectReference {
 
 impl HttpBackendRef {
     /// The backend's group; the core group when absent.
-    #[must_use]
     pub fn group(&self) -> &str {
         self.group.as_deref().unwrap_or_default()
     }
 
     /// The backend's kind; Service when absent.
-    #[must_use]
     pub fn kind(&self) -> &str {
         self.kind.as_deref().unwrap_or("Service")
     }
 
     /// Its share of the requests, in proportion to the other weights; 1 when absent.
-    #[must_use]
     pub fn weight(&self) -> i32 {
         self.weight.unwrap_or(1)
     }
@@ -66,13 +59,11 @@ impl HttpBackendRef {
 
 impl SecretObjectReference {
     /// The group; the core group when absent.
-    #[must_use]
     pub fn group(&self) -> &str {
         self.group.as_deref().unwrap_or_default()
     }
 
     /// The kind; Secret when absent.
-    #[must_use]
     pub fn kind(&self) -> &str {
         self.kind.as_deref().unwrap_or("Secret")
     }
@@ -80,13 +71,11 @@ impl SecretObjectReference {
 
 impl HttpPathMatch {
     /// How the path is compared; by prefix when absent.
-    #[must_use]
     pub fn match_type(&self) -> &PathMatchType {
         self.r#type.as_ref().unwrap_or(&PathMatchType::PathPrefix)
     }
 
     /// The value to match; `/` when absent.
-    #[must_use]
     pub fn value(&self) -> &str {
         self.value.as_deref().unwrap_or("/")
     }
@@ -94,7 +83,6 @@ impl HttpPathMatch {
 
 impl HttpHeaderMatch {
     /// How the header is compared; exactly when absent.
-    #[must_use]
     pub fn match_type(&self) -> &HeaderMatchType {
         self.r#type.as_ref().unwrap_or(&HeaderMatchType::Exact)
     }
@@ -102,7 +90,6 @@ impl HttpHeaderMatch {
 
 impl HttpQueryParamMatch {
     /// How the parameter is compared; exactly when absent.
-    #[must_use]
     pub fn match_type(&self) -> &QueryParamMatchType {
         self.r#type.as_ref().unwrap_or(&QueryParamMatchType::Exact)
     }
@@ -110,7 +97,6 @@ impl HttpQueryParamMatch {
 
 impl HttpRequestRedirectFilter {
     /// Status of the redirect; 302 when absent.
-    #[must_use]
     pub fn status_code(&self) -> i64 {
         self.status_code.unwrap_or(302)
     }
@@ -118,7 +104,6 @@ impl HttpRequestRedirectFilter {
 
 impl Fraction {
     /// The denominator; 100 when absent.
-    #[must_use]
     pub fn denominator(&self) -> i32 {
         self.denominator.unwrap_or(100)
     }
@@ -126,7 +111,6 @@ impl Fraction {
 
 impl ListenerTlsConfig {
     /// The TLS mode; `Terminate` when absent.
-    #[must_use]
     pub fn mode(&self) -> &TlsModeType {
         self.mode.as_ref().unwrap_or(&TlsModeType::Terminate)
     }
@@ -134,7 +118,6 @@ impl ListenerTlsConfig {
 
 impl AllowedRoutes {
     /// Where Routes may come from; the namespace of the Gateway when absent.
-    #[must_use]
     pub fn from(&self) -> &FromNamespaces {
         self.namespaces.as_ref().and_then(|namespaces| namespaces.from.as_ref()).unwrap_or(&FromNamespaces::Same)
     }

@@ -24,7 +24,6 @@ object!(ConfigMap);
 
 impl ConfigMap {
     /// The value of a key, from `data` or `binaryData`.
-    #[must_use]
     pub fn value(&self, key: &str) -> Option<&[u8]> {
         match self.data.get(key) {
             Some(text) => Some(text.as_bytes()),

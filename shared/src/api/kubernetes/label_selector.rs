@@ -45,14 +45,12 @@ string_enum! {
 
 impl LabelSelector {
     /// Whether these labels match. An unknown operator matches nothing, and [`LabelSelector::fault`] reports it.
-    #[must_use]
     pub fn matches(&self, labels: &Labels) -> bool {
         self.match_labels.iter().all(|(key, value)| labels.get(key) == Some(value.as_str()))
             && self.match_expressions.iter().all(|requirement| requirement.matches(labels))
     }
 
     /// Why this selector cannot be used, if so (rules of Kubernetes' `LabelSelectorAsSelector`).
-    #[must_use]
     pub fn fault(&self) -> Option<String> {
         self.match_expressions.iter().find_map(|LabelSelectorRequirement { key, operator, values }| match operator {
             LabelSelectorOperator::In | LabelSelectorOperator::NotIn if values.is_empty() => {

@@ -11,7 +11,6 @@ pub struct Labels(Box<[(Box<str>, Box<str>)]>);
 
 impl Labels {
     /// The value of `name`.
-    #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
         let at = self.0.binary_search_by(|(candidate, _)| candidate.as_ref().cmp(name)).ok()?;
         self.0.get(at).map(|(_, value)| &**value)
@@ -23,7 +22,6 @@ impl Labels {
     }
 
     /// Whether there are none.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

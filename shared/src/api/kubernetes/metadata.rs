@@ -101,25 +101,21 @@ pub struct Timestamp(k8s_openapi::jiff::Timestamp);
 
 impl Timestamp {
     /// Creates a timestamp from Unix seconds; `None` outside the years RFC 3339 can represent.
-    #[must_use]
     pub fn from_unix_seconds(seconds: i64) -> Option<Self> {
         k8s_openapi::jiff::Timestamp::from_second(seconds).ok().map(Self)
     }
 
     /// Creates a timestamp from Unix milliseconds; `None` outside the years RFC 3339 can represent.
-    #[must_use]
     pub fn from_unix_milliseconds(milliseconds: i64) -> Option<Self> {
         k8s_openapi::jiff::Timestamp::from_millisecond(milliseconds).ok().map(Self)
     }
 
     /// Milliseconds since 1970 (UTC), rounded towards zero.
-    #[must_use]
     pub fn unix_milliseconds(&self) -> i64 {
         self.0.as_millisecond()
     }
 
     /// Seconds since 1970 (UTC), rounded towards zero.
-    #[must_use]
     pub fn unix_seconds(&self) -> i64 {
         self.0.as_second()
     }
@@ -184,13 +180,11 @@ pub struct ObjectKey {
 
 impl ObjectKey {
     /// The key of an object in a namespace.
-    #[must_use]
     pub fn new(namespace: &str, name: &str) -> Self {
         Self { namespace: namespace.into(), name: name.into() }
     }
 
     /// The key of a cluster-scoped object.
-    #[must_use]
     pub fn cluster(name: &str) -> Self {
         Self::new("", name)
     }

@@ -10,14 +10,12 @@ pub struct Quantity(pub String);
 
 impl Quantity {
     /// The value, rounded up to a whole number as Kubernetes does; `None` if it is invalid or too large.
-    #[must_use]
     pub fn value(&self) -> Option<i64> {
         let (whole, rest) = self.parts()?;
         whole.checked_add(i64::from(rest > 0))
     }
 
     /// The value, if it is a whole number.
-    #[must_use]
     pub fn whole(&self) -> Option<i64> {
         self.parts().filter(|(_, rest)| *rest == 0).map(|(whole, _)| whole)
     }

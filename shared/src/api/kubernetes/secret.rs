@@ -34,7 +34,6 @@ object!(Secret);
 
 impl Secret {
     /// The bytes of a key.
-    #[must_use]
     pub fn value(&self, key: &str) -> Option<&[u8]> {
         match self.string_data.get(key) {
             Some(text) => Some(text.as_bytes()),

@@ -92,13 +92,11 @@ object!(Service);
 
 impl Service {
     /// Whether it is an ExternalName Service, which can't be used as a backend.
-    #[must_use]
     pub fn is_external_name(&self) -> bool {
         self.spec.type_.as_deref() == Some("ExternalName")
     }
 
     /// Its cluster IP. `None` if it is headless (`clusterIP: None`), or comes from a file that omits the address.
-    #[must_use]
     pub fn cluster_ip(&self) -> Option<&str> {
         self.spec.cluster_ip.as_deref().filter(|text| text.parse::<IpAddr>().is_ok())
     }

@@ -16,7 +16,6 @@ macro_rules! string_enum {
 
         impl $name {
             /// The spelling in manifests.
-            #[must_use]
             $vis const fn as_str(&self) -> &'static str {
                 match self { $(Self::$variant => $text,)+ }
             }
@@ -45,7 +44,6 @@ macro_rules! string_enum {
 
         impl $name {
             /// The spelling in manifests.
-            #[must_use]
             $vis fn as_str(&self) -> &str {
                 match self { $(Self::$variant => $text,)+ Self::Other(text) => text }
             }

@@ -29,7 +29,6 @@ pub enum Clusters {
 
 impl Clusters {
     /// Whether this selection includes all of `others`.
-    #[must_use]
     pub fn cover(&self, others: &Self) -> bool {
         match (self, others) {
             (Self::All, _) | (_, Self::Unasked) => true,
@@ -49,7 +48,6 @@ impl Clusters {
 }
 
 /// The fleets and clusters needed to answer `questions`.
-#[must_use]
 pub fn of_questions(facts: &Facts<'_>, questions: &[Question]) -> Concern {
     let objects =
         questions.iter().map(|question| (question.kind, crate::explain::resolve(facts, question.kind, &question.key)));
@@ -57,7 +55,6 @@ pub fn of_questions(facts: &Facts<'_>, questions: &[Question]) -> Concern {
 }
 
 /// The fleets and clusters needed to explain `objects`.
-#[must_use]
 pub fn of_objects(facts: &Facts<'_>, objects: impl IntoIterator<Item = (Kind, ObjectKey)>) -> Concern {
     let translation = &facts.outcome.translation;
     let mut concern = Concern::new();
@@ -120,7 +117,6 @@ fn clusters_of(parent: &ParentDecision) -> BTreeSet<String> {
 }
 
 /// The objects that match `filter`.
-#[must_use]
 pub fn objects(facts: &Facts<'_>, filter: &Filter) -> Vec<(Kind, ObjectKey)> {
     let resources = &facts.outcome.resources;
     let classes = resources.gateway_classes().iter().map(|it| (Kind::GatewayClass, it.key(), &it.metadata));

@@ -22,7 +22,6 @@ pub enum Known<T> {
 
 impl<T> Known<T> {
     /// Unknown, because of `reason`.
-    #[must_use]
     pub fn unknown(reason: impl Into<String>) -> Self {
         Self::Unknown(reason.into())
     }
@@ -94,7 +93,6 @@ pub struct ProxyFacts {
 
 impl ProxyFacts {
     /// When it last ACKed an update, in milliseconds since 1970; 0 for never.
-    #[must_use]
     pub fn last_acknowledged(&self) -> u64 {
         let passages = self.deliveries.iter().flat_map(|row| &row.passages);
         passages.filter_map(|passage| passage.acked).max().unwrap_or_default()

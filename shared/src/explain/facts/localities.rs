@@ -23,7 +23,6 @@ pub struct Locality {
 }
 
 /// The localities of a cluster in `table` whose source object is known.
-#[must_use]
 pub fn localities(table: &Table, cluster: &str) -> Vec<Locality> {
     let sent = table.of(ResourceType::Endpoints).get(cluster);
     let sent = sent.and_then(|resource| ClusterLoadAssignment::decode(resource.body.as_ref()).ok());

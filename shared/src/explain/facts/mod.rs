@@ -60,7 +60,6 @@ pub const NO_AGENT: &str = "only files were read";
 
 impl<'a> Facts<'a> {
     /// Facts from a translation and its files, and optionally from a running agent.
-    #[must_use]
     pub const fn new(outcome: &'a Outcome, sources: &'a Sources, live: Option<&'a LiveEvidence>) -> Self {
         Self {
             outcome,
@@ -107,7 +106,6 @@ impl<'a> Facts<'a> {
     }
 
     /// The object of `kind` with this key, as reports name it.
-    #[must_use]
     pub fn subject(&self, kind: &str, key: &ObjectKey) -> Subject {
         let generation = self.outcome.resources.metadata(kind, key).map(|metadata| metadata.generation);
         // The key of an extension resource includes its real kind.
@@ -123,13 +121,11 @@ impl<'a> Facts<'a> {
     }
 
     /// The object of `kind` with this key, as reports name it.
-    #[must_use]
     pub fn subject_of(&self, kind: Kind, key: &ObjectKey) -> Subject {
         self.subject(kind.kind(), key)
     }
 
     /// The metadata of a Route.
-    #[must_use]
     pub fn route_metadata(&self, kind: RouteKind, key: &ObjectKey) -> Option<&'a ObjectMeta> {
         self.outcome.resources.metadata(kind.kind(), key)
     }
@@ -150,7 +146,6 @@ impl<'a> Facts<'a> {
     }
 
     /// The infrastructure state of one fleet, if known.
-    #[must_use]
     pub fn infra(&self, ir_key: &str) -> Option<&'a InfraFacts> {
         match &self.fleet(ir_key).ok()?.infra {
             Known::Is(infra) => Some(infra),

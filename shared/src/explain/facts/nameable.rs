@@ -32,7 +32,6 @@ pub enum Nameable {
 
 impl Nameable {
     /// Whether objects of `resource` in `namespace` may be named.
-    #[must_use]
     pub fn allows(&self, resource: &str, namespace: &str) -> bool {
         match self {
             Self::Everything => true,

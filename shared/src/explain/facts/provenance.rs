@@ -289,7 +289,6 @@ pub(super) fn is_counted(route: &HttpRoute) -> bool {
 }
 
 /// Whether a policy configures a global rate limit.
-#[must_use]
 pub fn has_counted(policy: &Written) -> bool {
     policy.id.kind == WrittenKind::BackendTrafficPolicy && policy.spec.pointer("/rateLimit/global").is_some()
 }

@@ -149,7 +149,6 @@ fn refers(value: &Value, namespace: &str, found: &mut Vec<Identity>) {
 }
 
 /// The faults and warnings of all files, as findings.
-#[must_use]
 pub fn remarks(sources: &Sources) -> Vec<Finding> {
     let faults = sources.faults.iter().map(|fault| broken(fault, &named(fault)));
     let warnings = sources.warnings.iter();

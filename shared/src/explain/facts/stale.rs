@@ -20,7 +20,6 @@ pub struct Observed {
 
 impl Observed {
     /// The latest generation that `controller` has observed.
-    #[must_use]
     pub fn by(&self, controller: &str) -> Option<i64> {
         let Self { controller_name, observed_generation, conditions, parents, ancestors } = self;
         let inside = [conditions, parents, ancestors].into_iter().flatten().filter_map(|it| it.by(controller));

@@ -57,7 +57,6 @@ pub fn with_object(text: &str, manifest: &Value) -> Result<String, String> {
 
 /// The 1-based line in `text` of the field at `path` of `object`, or of its closest existing parent. With duplicate
 /// objects the last one wins.
-#[must_use]
 pub fn line_of(text: &str, object: &Subject, path: &str) -> Option<usize> {
     let Subject { kind, namespace, name, generation: _, origin: _ } = object;
     let (document, place) = documents(text).into_iter().rev().find_map(|document| {

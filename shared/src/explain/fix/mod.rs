@@ -69,7 +69,6 @@ impl From<&str> for Fix {
 
 impl Fix {
     /// Change `object` by `operations`.
-    #[must_use]
     pub fn patch(object: &Subject, operations: Vec<JsonPatchOperation>) -> Self {
         let Subject { kind, namespace, name, generation: _, origin: _ } = object;
         let patch = Patch {
@@ -83,19 +82,16 @@ impl Fix {
     }
 
     /// Set the field at `path` of `object`, whether or not it is already set.
-    #[must_use]
     pub fn set(object: &Subject, path: &str, value: impl Into<Value>) -> Self {
         Self::patch(object, vec![set(path, value)])
     }
 
     /// Remove the field at `path` from `object`.
-    #[must_use]
     pub fn remove(object: &Subject, path: &str) -> Self {
         Self::patch(object, vec![remove(path)])
     }
 
     /// Create the object that `manifest` describes.
-    #[must_use]
     pub fn create(manifest: Value) -> Self {
         let text = |pointer: &str| manifest.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
         let place = match text("/metadata/namespace") {
@@ -108,7 +104,6 @@ impl Fix {
     }
 
     /// Run `command`, which must be complete, with no placeholders.
-    #[must_use]
     pub fn command(command: impl Into<String>) -> Self {
         let command = command.into();
         Self { text: command.clone(), action: Some(Action::Command(command)) }
@@ -131,7 +126,6 @@ impl Fix {
     }
 
     /// The shell script that applies the fix to a cluster, if the fix is executable.
-    #[must_use]
     pub fn script(&self) -> Option<String> {
         Some(match self.action.as_ref()? {
             Action::Patch(patch) => patch.command(),
@@ -164,7 +158,6 @@ impl Patch {
 }
 
 /// The operation that sets the field at `path`, whether or not it is already set.
-#[must_use]
 pub fn set(path: &str, value: impl Into<Value>) -> JsonPatchOperation {
     // `add` would insert before the list item instead of replacing it.
     let op = if path.ends_with(']') { JsonPatchOp::Replace } else { JsonPatchOp::Add };
@@ -172,19 +165,16 @@ pub fn set(path: &str, value: impl Into<Value>) -> JsonPatchOperation {
 }
 
 /// The operation that appends a value to the list at `path`.
-#[must_use]
 pub fn append(path: &str, value: impl Into<Value>) -> JsonPatchOperation {
     operation(JsonPatchOp::Add, format!("{}/-", pointer(path)), Some(value.into()))
 }
 
 /// The operation that removes the field at `path`.
-#[must_use]
 pub fn remove(path: &str) -> JsonPatchOperation {
     operation(JsonPatchOp::Remove, pointer(path), None)
 }
 
 /// The operation that gives an object a label.
-#[must_use]
 pub fn label(name: &str, value: &str) -> JsonPatchOperation {
     operation(JsonPatchOp::Add, format!("/metadata/labels/{}", escaped(name)), Some(value.into()))
 }

@@ -23,7 +23,6 @@ use super::status::Row;
 
 /// The graph of `selection`. Each tier shows at most `limit` nodes, the worst ones; the rest are collapsed into a
 /// count.
-#[must_use]
 pub fn graph(facts: &Facts<'_>, selection: &Selection, limit: usize) -> Graph {
     let judge = StateResolver::new(facts, selection.readable());
     let objects = surplus::counted(selection.links().clone(), limit, &judge);

@@ -99,7 +99,6 @@ impl Tier {
     ];
 
     /// The tier's display name, in the singular.
-    #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
             Self::Class => "GatewayClass",
@@ -116,7 +115,6 @@ impl Tier {
 
 impl Graph {
     /// Its nodes by ID.
-    #[must_use]
     pub fn by_id(&self) -> BTreeMap<&str, &Node> {
         self.nodes.iter().map(|node| (node.id.as_str(), node)).collect()
     }

@@ -27,7 +27,6 @@ impl NodeLinks for () {
 }
 
 /// A standalone SVG file.
-#[must_use]
 pub fn file(graph: &Graph) -> String {
     let style = format!("<style>{STYLE}</style>");
     let mut text = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
@@ -36,7 +35,6 @@ pub fn file(graph: &Graph) -> String {
 }
 
 /// An SVG for embedding in a page.
-#[must_use]
 pub fn inline(graph: &Graph, leads: &impl NodeLinks) -> String {
     svg(graph, "group", "", leads)
 }
@@ -145,7 +143,6 @@ fn close(out: &mut String, node: &Node, leads: &impl NodeLinks) -> fmt::Result {
 
 impl Node {
     /// A one-line description: `Route shop/checkout (HTTPRoute): delivery: 1 of 3 proxies rejected it (EGX-4102)`.
-    #[must_use]
     pub fn in_words(&self) -> String {
         let Self { tier, name, detail, state, layer, why, code, .. } = self;
         let detail = if detail.is_empty() { String::new() } else { format!(" ({detail})") };

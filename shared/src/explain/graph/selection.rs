@@ -28,7 +28,6 @@ pub enum Readable {
 
 impl Readable {
     /// Whether an object may be read.
-    #[must_use]
     pub fn has(&self, kind: Kind, key: &ObjectKey) -> bool {
         match self {
             Self::Everything => true,
@@ -48,7 +47,6 @@ pub struct Selection {
 
 impl Selection {
     /// The objects that match `filter`, with all their ancestors and descendants.
-    #[must_use]
     pub fn new(facts: &Facts<'_>, filter: &Filter, readable: Readable) -> Self {
         let mut selection = Self { readable, ..Self::default() };
         let all = concern::objects(facts, &Filter::default());

@@ -27,7 +27,6 @@ pub struct Culprit {
 const TELLING: usize = 2;
 
 /// The address that Envoy failed to bind because it is already in use, if `error` says so.
-#[must_use]
 pub fn taken_address(error: &str) -> Option<&str> {
     let (_, rest) = error.split_once("cannot bind '")?;
     let (address, why) = rest.split_once("': ")?;
@@ -35,7 +34,6 @@ pub fn taken_address(error: &str) -> Option<&str> {
 }
 
 /// The object in the fleet that caused Envoy's `error`.
-#[must_use]
 pub fn culprit(facts: &Facts<'_>, ir_key: &str, error: &str) -> Option<Culprit> {
     let behind = behind(facts, ir_key);
     let mut named = Vec::new();
@@ -71,7 +69,6 @@ pub fn culprit(facts: &Facts<'_>, ir_key: &str, error: &str) -> Option<Culprit> 
 }
 
 /// The Routes and policies whose values can end up in the fleet's configuration.
-#[must_use]
 pub fn behind(facts: &Facts<'_>, ir_key: &str) -> BTreeSet<Identity> {
     let routes = facts.outcome.translation.routes.values().filter(|route| is_in(route, ir_key));
     let routes = routes.map(|route| (route.kind.kind().to_owned(), route.key.clone()));

@@ -20,7 +20,6 @@ pub struct Common {
 /// The hostnames that a route with `route` hostnames serves on the listener at `index` of `listeners`. Among all
 /// listeners on a port, including `neighbours`, a hostname belongs to the most specific match, whether or not the route
 /// is attached to it (the Gateway API's listener isolation). So each hostname is served once per port.
-#[must_use]
 pub fn in_common(route: &[String], listeners: &[ListenerContext], index: usize, neighbours: &[Neighbour]) -> Common {
     let Some(own) = listeners.get(index) else { return Common::default() };
     let own_name = hostname(own);

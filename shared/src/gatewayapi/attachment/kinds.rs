@@ -9,7 +9,6 @@ use crate::gatewayapi::fleets::fleet::ListenerContext;
 pub const ROUTE_GROUP: &str = "gateway.networking.k8s.io";
 
 /// The kinds of route that can be served on the listener's protocol; `None` when the protocol can't be served at all.
-#[must_use]
 pub fn served(listener: &Listener) -> Option<&'static [&'static str]> {
     let passthrough = listener.tls.as_ref().is_some_and(|tls| tls.mode == Some(TlsModeType::Passthrough));
     match listener.protocol {
@@ -23,7 +22,6 @@ pub fn served(listener: &Listener) -> Option<&'static [&'static str]> {
 }
 
 /// Whether the listener allows routes of `kind`. An empty group means the Gateway API group.
-#[must_use]
 pub fn takes(listener: &ListenerContext, kind: RouteKind) -> bool {
     listener
         .supported_kinds
@@ -32,7 +30,6 @@ pub fn takes(listener: &ListenerContext, kind: RouteKind) -> bool {
 }
 
 /// The names of the kinds the listener allows, for messages.
-#[must_use]
 pub fn names(listener: &ListenerContext) -> Vec<String> {
     listener.supported_kinds.iter().map(|taken| taken.kind.clone()).collect()
 }

@@ -5,7 +5,6 @@ use crate::gatewayapi::engine::view::View;
 use crate::gatewayapi::fleets::fleet::AllowedNamespaces;
 
 /// Whether a parent in namespace `own` allows objects from `namespace`. Labels are looked up only for a selector.
-#[must_use]
 pub fn takes(view: &View<'_>, allowed: &AllowedNamespaces, own: &str, namespace: &str) -> bool {
     let labels = match allowed {
         AllowedNamespaces::Selector(_) => view.namespace_labels(namespace),
@@ -15,7 +14,6 @@ pub fn takes(view: &View<'_>, allowed: &AllowedNamespaces, own: &str, namespace:
 }
 
 /// The `allowedRoutes.namespaces` setting as text.
-#[must_use]
 pub fn words(allowed: &AllowedNamespaces) -> String {
     match allowed {
         AllowedNamespaces::All => "All".to_owned(),

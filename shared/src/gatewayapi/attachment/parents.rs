@@ -26,7 +26,6 @@ pub struct AttachingRoute<'r> {
 impl AttachingRoute<'_> {
     /// Whether the number of rules is valid for the kind. TCP and UDP routes have no matches, so they need exactly one
     /// rule.
-    #[must_use]
     pub const fn has_the_rules_of_its_kind(&self) -> bool {
         match self.kind {
             RouteKind::Http | RouteKind::Grpc | RouteKind::Tls => true,
@@ -36,7 +35,6 @@ impl AttachingRoute<'_> {
 }
 
 /// Resolves a parentRef. Attached listeners have no IR routes or policies yet: the rules are translated afterwards.
-#[must_use]
 pub fn parent_outcome(view: &View<'_>, meeting: AttachingRoute<'_>, reference: &ParentReference) -> ParentOutcome {
     let Some(parent) = Parent::named(reference, meeting.namespace) else { return ParentOutcome::ForeignKind };
     let gateway = match parent.kind {

@@ -5,7 +5,6 @@ use crate::ir::destination::AppProtocol;
 
 /// The upstream protocol, given the referrer's protocol (`speaks`) and the backend's application protocols (`names`),
 /// and whether HTTP/1.1 must be forced (WebSockets).
-#[must_use]
 pub fn spoken<'p>(speaks: AppProtocol, names: impl IntoIterator<Item = &'p str>) -> (AppProtocol, bool) {
     if speaks != AppProtocol::Http {
         return (speaks, false);

@@ -45,7 +45,6 @@ pub fn setting(referrer: &Referrer<'_>, backend: &Arc<Backend>) -> Result<Destin
 }
 
 /// The path below `spec` of a field that is set but has no effect. A test checks that all other fields have an effect.
-#[must_use]
 pub fn without_effect(spec: &BackendSpec) -> Option<&'static str> {
     // TLS fingerprints apply only to downstream clients.
     let fingerprints = spec.tls.as_ref().is_some_and(|tls| !tls.fingerprints.is_empty());

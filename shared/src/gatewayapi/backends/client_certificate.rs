@@ -22,7 +22,6 @@ use crate::names::PROXY_SECRET;
 
 /// Why an EnvoyProxy's backend client certificate can't be used, worded to follow the EnvoyProxy's name. This makes TLS
 /// backends unreachable and affects nothing else.
-#[must_use]
 pub fn fault_of_proxy<'a>(
     proxy: &EnvoyProxy,
     config: &Config,

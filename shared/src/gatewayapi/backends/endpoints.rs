@@ -57,7 +57,6 @@ pub fn endpoints(
 }
 
 /// The address type shared by all endpoints, or `mixture` if they differ; `None` if there are no endpoints.
-#[must_use]
 pub fn common_address_type(
     kinds: impl IntoIterator<Item = DestinationAddressType>,
     mixture: DestinationAddressType,

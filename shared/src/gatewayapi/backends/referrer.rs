@@ -27,7 +27,6 @@ pub struct Referrer<'r> {
 
 impl Referrer<'_> {
     /// A reference to the referrer, as used in the status of policies that target the backend.
-    #[must_use]
     pub fn reference(&self) -> ParentReference {
         let ReferenceFrom { group, kind, namespace } = self.from;
         ParentReference {
@@ -40,20 +39,17 @@ impl Referrer<'_> {
     }
 
     /// Whether it is a route. Only then is there a request host to resolve a backend from.
-    #[must_use]
     pub fn is_route(&self) -> bool {
         self.from.group == ROUTE_GROUP
     }
 
     /// Whether cross-namespace references need a ReferenceGrant. An EnvoyProxy is exempt: its author already controls
     /// the proxies.
-    #[must_use]
     pub fn needs_grant(&self) -> bool {
         self.from.kind != EnvoyProxy::KIND
     }
 
     /// Whether backends are reached by their ClusterIP instead of their endpoints.
-    #[must_use]
     pub fn routes_to_services(&self) -> bool {
         let of_proxy = || self.envoy_proxy.and_then(|proxy| proxy.spec.routing_type);
         self.routing_type.or_else(of_proxy) == Some(RoutingType::Service)

@@ -10,7 +10,6 @@ use crate::gatewayapi::routes::rules::outcome::reason;
 
 /// Why `backend` is invalid, if it is. Loopback addresses and single-label hostnames are allowed when proxies run on
 /// this host.
-#[must_use]
 pub fn fault(view: &View<'_>, backend: &Backend) -> Option<Diagnostic> {
     let running_on_host = view.config().running_on_host;
     if backend.spec.r#type == Some(BackendType::DynamicResolver) && !backend.spec.endpoints.is_empty() {

@@ -69,13 +69,11 @@ impl<K, V> Default for Memo<K, V> {
 
 impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
     /// The cached result for `key`.
-    #[must_use]
     pub fn get(&self, key: &K) -> Option<&Arc<V>> {
         self.entries.get(key).map(|entry| &entry.value)
     }
 
     /// The sorted keys of the results that made any of the `changed` look-ups.
-    #[must_use]
     pub fn readers_of(&self, changed: &FxHashSet<Read>) -> Vec<K> {
         let of = |read| self.readers.range((read, None)..).take_while(move |(other, _)| *other == read);
         let readers = changed.iter().map(Fingerprint::of).flat_map(of);

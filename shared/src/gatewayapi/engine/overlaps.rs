@@ -12,7 +12,6 @@ use crate::values::RegularExpression;
 pub struct OverlapKey(u128);
 
 /// The overlap key of one IR route. Its traffic policy matters too: a CONNECT upgrade replaces the path match.
-#[must_use]
 pub fn overlap_key(route: &HttpRoute) -> OverlapKey {
     let mut hash = Xxh3::new();
     text(&mut hash, &route.hostname);

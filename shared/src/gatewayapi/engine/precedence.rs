@@ -34,7 +34,6 @@ struct Conditions {
 
 impl Precedence {
     /// The precedence of one IR route.
-    #[must_use]
     pub fn of(route: &HttpRoute) -> Self {
         let (path, length) = route.path_match.as_ref().map_or((PathPrecedence::Prefix, 0), path);
         Self {

@@ -45,7 +45,6 @@ pub struct View<'a> {
 
 impl<'a> View<'a> {
     /// A fresh view, with nothing looked up yet.
-    #[must_use]
     pub const fn new(resources: &'a Resources, attachments: &'a Attachments, config: &'a Config) -> Self {
         Self {
             resources,
@@ -58,7 +57,6 @@ impl<'a> View<'a> {
     }
 
     /// The recorded look-ups, sorted and deduplicated.
-    #[must_use]
     pub fn into_reads(self) -> Vec<Read> {
         let mut reads = self.reads.into_inner();
         reads.sort_unstable();
@@ -67,13 +65,11 @@ impl<'a> View<'a> {
     }
 
     /// The configuration: fixed for the life of a cache, so reading it is no dependency.
-    #[must_use]
     pub const fn config(&self) -> &'a Config {
         self.config
     }
 
     /// The current time. Not recorded as a look-up: a result that depends on it must record when it expires.
-    #[must_use]
     pub const fn now(&self) -> Option<Timestamp> {
         self.resources.now()
     }
@@ -114,57 +110,48 @@ impl<'a> View<'a> {
     }
 
     /// One Gateway of ours as routes see it; `None` when there is no such Gateway or it isn't ours.
-    #[must_use]
     pub fn attachment(&self, key: &ObjectKey) -> Option<&'a Arc<GatewayContext>> {
         self.note(ReadKind::Attachment, key);
         self.attachments.get(key)
     }
 
     /// One Gateway as written.
-    #[must_use]
     pub fn gateway(&self, key: &ObjectKey) -> Option<&'a Arc<Gateway>> {
         self.look_up(self.resources.gateways(), key)
     }
 
     /// One ListenerSet.
-    #[must_use]
     pub fn listener_set(&self, key: &ObjectKey) -> Option<&'a Arc<ListenerSet>> {
         self.look_up(self.resources.listener_sets(), key)
     }
 
     /// The ListenerSets whose parent is `gateway`, in canonical order.
-    #[must_use]
     pub fn listener_sets_of(&self, gateway: &ObjectKey) -> Vec<&'a Arc<ListenerSet>> {
         self.note(ReadKind::ListenerSetsOf, gateway);
         self.resources.listener_sets_of(gateway)
     }
 
     /// One EnvoyProxy.
-    #[must_use]
     pub fn envoy_proxy(&self, key: &ObjectKey) -> Option<&'a Arc<EnvoyProxy>> {
         self.look_up(self.resources.envoy_proxies(), key)
     }
 
     /// One HTTPRouteFilter.
-    #[must_use]
     pub fn http_route_filter(&self, key: &ObjectKey) -> Option<&'a Arc<HttpRouteFilterResource>> {
         self.look_up(self.resources.http_route_filters(), key)
     }
 
     /// One Backend.
-    #[must_use]
     pub fn backend(&self, key: &ObjectKey) -> Option<&'a Arc<Backend>> {
         self.look_up(self.resources.backends(), key)
     }
 
     /// One Service.
-    #[must_use]
     pub fn service(&self, key: &ObjectKey) -> Option<&'a Arc<Service>> {
         self.look_up(self.resources.services(), key)
     }
 
     /// The first Service (by name) of `namespace` whose labels include all of `labels`.
-    #[must_use]
     pub fn service_by_labels(&self, namespace: &str, labels: &BTreeMap<String, String>) -> Option<&'a Arc<Service>> {
         self.reads.borrow_mut().push(Read::named(ReadKind::ServicesOfNamespace, namespace));
         self.resources.services().in_namespace(namespace).find(|service| {
@@ -173,38 +160,32 @@ impl<'a> View<'a> {
     }
 
     /// One ServiceImport.
-    #[must_use]
     pub fn service_import(&self, key: &ObjectKey) -> Option<&'a Arc<ServiceImport>> {
         self.look_up(self.resources.service_imports(), key)
     }
 
     /// The EndpointSlices of a Service or ServiceImport, in canonical order.
-    #[must_use]
     pub fn endpoint_slices(&self, owner: ServiceOwner, key: &ObjectKey) -> Vec<&'a Arc<EndpointSlice>> {
         self.note(owner.read(), key);
         self.resources.slices_of(owner, key)
     }
 
     /// One Secret.
-    #[must_use]
     pub fn secret(&self, key: &ObjectKey) -> Option<&'a Arc<Secret>> {
         self.look_up(self.resources.secrets(), key)
     }
 
     /// One ConfigMap.
-    #[must_use]
     pub fn config_map(&self, key: &ObjectKey) -> Option<&'a Arc<ConfigMap>> {
         self.look_up(self.resources.config_maps(), key)
     }
 
     /// One ClusterTrustBundle.
-    #[must_use]
     pub fn cluster_trust_bundle(&self, name: &str) -> Option<&'a Arc<ClusterTrustBundle>> {
         self.look_up(self.resources.cluster_trust_bundles(), &ObjectKey::cluster(name))
     }
 
     /// The labels of one Namespace; `None` when the Namespace isn't known.
-    #[must_use]
     pub fn namespace_labels(&self, name: &str) -> Option<&'a Labels> {
         let key = ObjectKey::new("", name);
         self.look_up(self.resources.namespaces(), &key).map(|namespace| &namespace.metadata().labels)
@@ -226,7 +207,6 @@ impl<'a> View<'a> {
     }
 
     /// One object of a kind defined by an extension server.
-    #[must_use]
     pub fn extension_object(&self, group: &str, kind: &str, key: &ObjectKey) -> Option<&'a Arc<Written>> {
         let key = extension_key(group, kind, &key.namespace, &key.name);
         self.note(ReadKind::Object(ObjectKind::Extension), &key);
@@ -234,7 +214,6 @@ impl<'a> View<'a> {
     }
 
     /// The result of OIDC discovery for an issuer; `None` if it hasn't been fetched yet.
-    #[must_use]
     pub fn issuer(&self, issuer: Issuer) -> Option<&'a Answer<Endpoints>> {
         let issuer = Arc::new(issuer);
         self.reads.borrow_mut().push(Read::issuer(&issuer));
@@ -242,7 +221,6 @@ impl<'a> View<'a> {
     }
 
     /// A Wasm module; `None` if no fetch has been attempted yet.
-    #[must_use]
     pub fn wasm_module(&self, source: ModuleSource) -> Option<&'a Answer<Module>> {
         let source = Arc::new(source);
         self.reads.borrow_mut().push(Read::module(&source));

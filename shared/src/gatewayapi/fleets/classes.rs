@@ -37,7 +37,6 @@ pub struct ClassDecision {
 
 impl ClassDecision {
     /// Why the class isn't accepted, if so (path into the class).
-    #[must_use]
     pub fn refusal(&self) -> Option<Diagnostic> {
         let part = || {
             let (proxy, fault) = (self.envoy_proxy.as_ref()?.key(), self.part_fault.as_ref()?);
@@ -47,14 +46,12 @@ impl ClassDecision {
     }
 
     /// The key of the EnvoyProxy its `parametersRef` names, if it names one at all.
-    #[must_use]
     pub fn parameters(&self) -> Option<ObjectKey> {
         self.class.spec.parameters_ref.as_ref().and_then(parameters_key)
     }
 }
 
 /// Decides about every GatewayClass that names our controller, by name (design §6 rule 1).
-#[must_use]
 pub fn decide(resources: &Resources, config: &Config) -> BTreeMap<Arc<str>, ClassDecision> {
     resources
         .gateway_classes()

@@ -27,7 +27,6 @@ const CLUSTER_STAT_OPERATORS: [&str; 6] =
 
 /// The paths below `spec` of the fields that are set but have no effect yet. None of them is a security control by
 /// itself, and policies that use them fail closed. Every new field must be considered here.
-#[must_use]
 pub fn without_effect(spec: &EnvoyProxySpec) -> Vec<&'static str> {
     let EnvoyProxySpec {
         provider,
@@ -104,7 +103,6 @@ fn merge(
 }
 
 /// Validates an EnvoyProxy beyond what its types enforce. The faults have paths into the object.
-#[must_use]
 pub fn validate(spec: &EnvoyProxySpec, config: &Config) -> Vec<Diagnostic> {
     let mut faults = Vec::new();
     if let Some(provider) = &spec.provider {

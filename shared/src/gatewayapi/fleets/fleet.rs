@@ -40,7 +40,6 @@ pub struct Fleet {
 
 impl Fleet {
     /// Whether this result is still valid at `now`. Without a time it never expires.
-    #[must_use]
     pub fn holds_at(&self, now: Option<Timestamp>) -> bool {
         match (self.holds_until, now) {
             (Some(until), Some(now)) => now.unix_seconds() < until,
@@ -49,14 +48,12 @@ impl Fleet {
     }
 
     /// Whether none of its Gateways can be used. The fleet then produces no output and keeps its current configuration.
-    #[must_use]
     pub fn is_failed(&self) -> bool {
         self.gateways.iter().all(|gateway| gateway.failed.is_some())
     }
 
     /// Whether the fleet keeps its current configuration: none of its Gateways can be used, or a Gateway's EnvoyProxy
     /// is missing. Falling back to the class's settings could make an internal load balancer public.
-    #[must_use]
     pub fn stays_as_it_is(&self) -> bool {
         self.is_failed() || self.gateways.iter().any(|gateway| gateway.misses_its_envoy_proxy)
     }
@@ -108,13 +105,11 @@ pub struct GatewayContext {
 
 impl GatewayContext {
     /// The Gateway as the parent of its listeners.
-    #[must_use]
     pub fn parent(&self) -> Parent {
         Parent::gateway(self.gateway.key())
     }
 
     /// Whether `parent` is this Gateway or one of its attached ListenerSets.
-    #[must_use]
     pub fn has(&self, parent: &Parent) -> bool {
         match parent.kind {
             ParentKind::Gateway => self.gateway.key() == parent.key,
@@ -123,20 +118,17 @@ impl GatewayContext {
     }
 
     /// The listeners of `parent`, which are stored contiguously.
-    #[must_use]
     pub fn listeners_of(&self, parent: &Parent) -> &[ListenerContext] {
         let mut runs = self.listeners.chunk_by(|one, next| one.parent == next.parent);
         runs.find(|run| run.first().is_some_and(|first| first.parent == *parent)).unwrap_or_default()
     }
 
     /// The listener with this name in the IR.
-    #[must_use]
     pub fn listener(&self, ir_name: &str) -> Option<&ListenerContext> {
         self.listeners.iter().find(|listener| &*listener.ir_name == ir_name)
     }
 
     /// Whether its listeners keep routes in the order of their objects (`EnvoyProxy.spec.preserveRouteOrder`).
-    #[must_use]
     pub fn preserves_route_order(&self) -> bool {
         self.envoy_proxy.as_ref().is_some_and(|proxy| proxy.spec.preserve_route_order == Some(true))
     }
@@ -184,7 +176,6 @@ pub struct ListenerContext {
 
 impl ListenerContext {
     /// Whether this is a TLS (not HTTPS) listener in `Terminate` mode.
-    #[must_use]
     pub fn terminates_tls(&self) -> bool {
         let mode = self.listener.tls.as_ref().and_then(|tls| tls.mode.as_ref());
         self.listener.protocol == ProtocolType::Tls && mode == Some(&TlsModeType::Terminate)
@@ -216,7 +207,6 @@ pub enum AllowedNamespaces {
 
 impl AllowedNamespaces {
     /// Whether an object in `namespace` (with these labels, if the Namespace is known) may attach to one in `own`.
-    #[must_use]
     pub fn allow(&self, own: &str, namespace: &str, labels: Option<&Labels>) -> bool {
         match self {
             Self::All => true,

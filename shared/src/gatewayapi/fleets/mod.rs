@@ -46,7 +46,6 @@ pub struct FleetPlan {
 }
 
 /// Which fleets there are: one for each Gateway of our classes, or one for a class that merges them.
-#[must_use]
 pub fn plan(resources: &Resources, classes: &BTreeMap<Arc<str>, ClassDecision>) -> Vec<FleetPlan> {
     let mut by_class: BTreeMap<&str, Vec<Arc<Gateway>>> = BTreeMap::new();
     for gateway in resources.gateways().by_age() {
@@ -68,7 +67,6 @@ pub fn plan(resources: &Resources, classes: &BTreeMap<Arc<str>, ClassDecision>) 
 /// The IR keys under which Gateways may have had a fleet before they lost their class, because it was deleted or its
 /// name or controller name is mistyped. When fleets run on this host, a class that isn't ours counts as lost: no other
 /// controller could serve it.
-#[must_use]
 pub fn unclassed(
     resources: &Resources,
     config: &Config,
@@ -84,7 +82,6 @@ pub fn unclassed(
 }
 
 /// Makes a fleet, without routes.
-#[must_use]
 pub fn fleet(view: &View<'_>, plan: &FleetPlan) -> Fleet {
     let merged = plan.class.merge_gateways;
     let members: Vec<Member> = plan.gateways.iter().map(|gateway| member::judge(view, &plan.class, gateway)).collect();

@@ -80,7 +80,6 @@ pub fn validation(
 }
 
 /// Whether policies provide CAs for a Backend: one policy on the whole Backend, or one on each of its ports.
-#[must_use]
 pub fn names_authorities(view: &View<'_>, backend: &ObjectKey, ports: &[i32]) -> bool {
     let attached = attached_by_name(view, TargetKind::Backend, backend);
     let names_some = |it: &Attached<'_>| {

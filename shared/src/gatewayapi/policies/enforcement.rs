@@ -35,7 +35,6 @@ fn enforced(kind: WrittenKind) -> Option<&'static [&'static str]> {
 }
 
 /// The fields of a policy that this version doesn't know.
-#[must_use]
 pub fn unknown(policy: &Written) -> Vec<String> {
     let Some(known) = enforced(policy.id.kind) else { return Vec::new() };
     let fields = policy.spec.as_object().into_iter().flatten();
@@ -70,7 +69,6 @@ fn without_codec(policy: &Written) -> impl Iterator<Item = String> {
 }
 
 /// A message explaining why a policy isn't enforced as written; `None` if it is.
-#[must_use]
 pub fn not_enforced(policy: &Written) -> Option<String> {
     let unknown = unknown(policy);
     let consequence = match most(policy.id.kind) {
@@ -103,7 +101,6 @@ pub struct Closing {
 
 impl Closing {
     /// The closing caused by a fault of a policy.
-    #[must_use]
     pub fn because_of(policy: &WrittenId, covered: Covered, fault: &Diagnostic) -> Self {
         let field = fault.path.to_string();
         Self { policy: policy.clone(), field, covered, fault: Some(Box::new(fault.clone())) }
@@ -121,7 +118,6 @@ impl fmt::Display for Closing {
 }
 
 /// The closings caused by a policy's unknown fields.
-#[must_use]
 pub fn closings(policy: &Written) -> Vec<Closing> {
     let covered = most(policy.id.kind);
     let closing = |field| Closing { policy: policy.id.clone(), field, covered, fault: None };

@@ -30,7 +30,6 @@ pub struct OnRoute<'a> {
 
 impl<'a> OnRoute<'a> {
     /// Looks up the policies attached to the route.
-    #[must_use]
     pub fn find(view: &View<'a>, route: Holder<'_>) -> Self {
         if view.config().extension_servers.iter().all(|server| server.policies.is_empty()) {
             return Self::default();
@@ -41,7 +40,6 @@ impl<'a> OnRoute<'a> {
     }
 
     /// The policies passed to servers with a rule: those on the rule, then those on the whole route.
-    #[must_use]
     pub fn of_rule(&self, rule: Option<&str>) -> Vec<UnstructuredRef> {
         let on_rule = self.attached.iter().filter(|it| it.section.is_some() && it.section == rule);
         let on_all = self.attached.iter().filter(|it| it.section.is_none());
@@ -49,7 +47,6 @@ impl<'a> OnRoute<'a> {
     }
 
     /// The decision for each policy under each parent. `names` are the names of all rules.
-    #[must_use]
     pub fn decisions(
         &self,
         kind: RouteKind,

@@ -52,7 +52,6 @@ struct Made<'r> {
 
 impl<'r> FanOut<'r> {
     /// A fan-out for these rules, whose IR routes have no hostnames yet.
-    #[must_use]
     pub fn new(rules: &'r [RuleRoutes]) -> Self {
         let mut routes = rules.iter().flat_map(|rule| &rule.routes);
         let needs_port = routes.any(|route| route.redirect.as_ref().is_some_and(|redirect| redirect.port.is_none()));

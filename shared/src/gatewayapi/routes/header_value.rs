@@ -17,7 +17,6 @@ pub fn header_value(name: &str, value: &str) -> Result<SubstitutionFormat, Strin
 }
 
 /// Suggests a fix for a value with a single percent sign: a literal one must be written as `%%`.
-#[must_use]
 pub fn meant(value: &str) -> Option<String> {
     let doubled = value.replace('%', "%%");
     let is_it = value.matches('%').count() == 1 && header_value("", &doubled).is_ok();

@@ -6,7 +6,6 @@ use std::net::IpAddr;
 const MAX_LABEL: usize = 63;
 
 /// Why `hostname` is invalid, if it is.
-#[must_use]
 pub fn fault(hostname: &str) -> Option<String> {
     if !is_subdomain(hostname) {
         Some(format!(
@@ -21,7 +20,6 @@ pub fn fault(hostname: &str) -> Option<String> {
 }
 
 /// Whether `name` is a DNS subdomain as defined by RFC 1123 and Kubernetes.
-#[must_use]
 pub fn is_subdomain(name: &str) -> bool {
     let alphanumeric = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
     name.len() <= 253
@@ -33,13 +31,11 @@ pub fn is_subdomain(name: &str) -> bool {
 }
 
 /// Whether the text is an IP address, with or without a zone.
-#[must_use]
 pub fn is_ip_address(text: &str) -> bool {
     ip_address(text).is_some()
 }
 
 /// Parses an IP address, dropping any zone (`fe80::1%eth0`).
-#[must_use]
 pub fn ip_address(text: &str) -> Option<IpAddr> {
     match text.split_once('%') {
         Some((address, zone)) if !zone.is_empty() => address.parse().ok().filter(IpAddr::is_ipv6),

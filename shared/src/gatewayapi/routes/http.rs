@@ -12,7 +12,6 @@ use crate::gatewayapi::routes::rules::matches::RequestMatch;
 use crate::gatewayapi::routes::rules::{rules, shared_clusters};
 
 /// Translates a route into its decisions and IR.
-#[must_use]
 pub fn request_route<M: RequestMatch>(view: &View<'_>, kind: RouteKind, route: &Arc<RequestRoute<M>>) -> RouteFragment
 where
     RequestRoute<M>: Object,

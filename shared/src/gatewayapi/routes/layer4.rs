@@ -18,7 +18,6 @@ use crate::ir::destination::RouteDestination;
 use crate::ir::metadata::ResourceMetadata;
 
 /// The IR name of a route: `tcproute/namespace/name`.
-#[must_use]
 pub fn route_name(kind: RouteKind, key: &ObjectKey) -> String {
     format!("{}/{}/{}", kind.kind().to_lowercase(), key.namespace, key.name)
 }
@@ -34,7 +33,6 @@ pub struct Forwarding {
 
 /// The backends of all `rules` as one destination. Layer 4 has no way to send an error response, so an unusable backend
 /// is left out and its fault is reported in `ResolvedRefs`.
-#[must_use]
 pub fn forwarding<'r>(
     scope: &Scope<'_, '_>,
     rules: impl Iterator<Item = &'r [BackendRef]>,

@@ -34,7 +34,6 @@ pub struct Scope<'s, 'a> {
 
 impl<'s> Scope<'s, '_> {
     /// The effective EnvoyProxy of the Gateway.
-    #[must_use]
     pub fn envoy_proxy(&self) -> Option<&'s EnvoyProxySpec> {
         self.gateway.and_then(|gateway| gateway.envoy_proxy.as_deref()).map(|proxy| &proxy.spec)
     }
@@ -52,14 +51,12 @@ impl<'s> Scope<'s, '_> {
     }
 
     /// Whether a policy below the Gateway level gives this rule a different routing type than the Gateway's.
-    #[must_use]
     pub fn is_routed_apart(&self) -> bool {
         let otherwise = Referrer { routing_type: self.routing.default, ..self.referrer() };
         otherwise.routes_to_services() != self.referrer().routes_to_services()
     }
 
     /// The route as a referrer of backends.
-    #[must_use]
     pub fn referrer(&self) -> Referrer<'s> {
         Referrer {
             from: ReferenceFrom { group: ROUTE_GROUP, kind: self.kind.kind(), namespace: &self.route.namespace },

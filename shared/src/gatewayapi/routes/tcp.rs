@@ -12,7 +12,6 @@ use crate::gatewayapi::routes::layer4;
 use crate::ir::listener::tcp::{TcpRoute as IrRoute, Tls, TlsInspectorConfig};
 
 /// Translates a route into its decisions and IR. It must have exactly one rule to be accepted.
-#[must_use]
 pub fn tcp_route(view: &View<'_>, route: &Arc<TcpRoute>) -> RouteFragment {
     let key = route.key();
     let TcpRouteSpec { parent_refs, use_default_gateways: _, rules } = &route.spec;

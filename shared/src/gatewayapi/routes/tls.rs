@@ -21,7 +21,6 @@ struct ByName {
 }
 
 /// Translates a route into its decisions and IR. Its rules have no matches, so their backends are combined.
-#[must_use]
 pub fn tls_route(view: &View<'_>, route: &Arc<TlsRoute>) -> RouteFragment {
     let key = route.key();
     let TlsRouteSpec { parent_refs, use_default_gateways: _, hostnames, rules } = &route.spec;

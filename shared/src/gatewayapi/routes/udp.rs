@@ -12,7 +12,6 @@ use crate::gatewayapi::routes::layer4;
 use crate::ir::listener::udp::UdpRoute as IrRoute;
 
 /// Translates a route into its decisions and IR. It must have exactly one rule to be accepted.
-#[must_use]
 pub fn udp_route(view: &View<'_>, route: &Arc<UdpRoute>) -> RouteFragment {
     let key = route.key();
     let UdpRouteSpec { parent_refs, use_default_gateways: _, rules } = &route.spec;

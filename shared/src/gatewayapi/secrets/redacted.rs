@@ -20,7 +20,6 @@ const NO_PASSWORD: &str = "{SHA}AAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 
 /// A redacted copy of `secret`. Certificates stay, each private key becomes its public half, and every other value
 /// becomes a placeholder; equal values stay equal.
-#[must_use]
 pub fn redacted(secret: &Secret) -> Secret {
     let mut keys: Vec<&String> = secret.data.keys().chain(secret.string_data.keys()).collect();
     keys.sort_unstable();

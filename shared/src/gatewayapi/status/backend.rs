@@ -9,7 +9,6 @@ use crate::status::{fails, holds};
 
 /// The status of a Backend. Envoy Gateway reports a rejection as condition `Invalid` with reason `Accepted`, and users'
 /// scripts rely on that.
-#[must_use]
 pub fn backend_status(resources: &Resources, config: &Config, backend: &Backend) -> BackendStatus {
     let generation = backend.metadata.generation;
     let fault = if config.backend_enabled {

@@ -20,7 +20,6 @@ use crate::gatewayapi::translate::Translation;
 impl Statuses<'_> {
     /// The objects whose status may have changed since `before`, in write order. Includes objects that no longer get a
     /// status. Takes time proportional to the diff.
-    #[must_use]
     pub fn changed_since(&self, before: &Statuses<'_>) -> BTreeSet<Subject> {
         if self.config != before.config {
             return self.subjects().into_iter().chain(before.subjects()).collect();

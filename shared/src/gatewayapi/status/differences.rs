@@ -36,7 +36,6 @@ pub struct Difference {
 
 /// What changes for an object of `kind` under the controller name `controller`. `None` if nothing changes, if the
 /// object belongs to another controller, or if its status already says it isn't accepted.
-#[must_use]
 pub fn difference(kind: WrittenKind, object: &Value, controller: &str) -> Option<Difference> {
     let entries =
         ["ancestors", "parents"].iter().filter_map(|list| object.pointer(&format!("/status/{list}"))?.as_array());
@@ -57,7 +56,6 @@ pub fn difference(kind: WrittenKind, object: &Value, controller: &str) -> Option
 
 /// The objects that are accepted now but won't be after translating all resources. `before` has the statuses written
 /// for `config`'s controller. Look-ups of external data are assumed to succeed.
-#[must_use]
 pub fn changed(mut resources: Resources, before: &BTreeMap<Subject, Value>, config: &Config) -> Vec<Difference> {
     let mut cache = Cache::default();
     let wanted = translate(&resources, config, &mut cache).wanted;
@@ -169,7 +167,6 @@ impl FlatCondition<'_> {
 }
 
 /// The conditions of a status, excluding parent and ancestor entries of controllers other than `controller`.
-#[must_use]
 pub fn told<'s>(status: &'s Value, controller: &str) -> Vec<FlatCondition<'s>> {
     let list = |name: &str| status.get(name).and_then(Value::as_array).into_iter().flatten();
     let text = |value: &'s Value, field: &str| value.get(field).and_then(Value::as_str).unwrap_or_default();

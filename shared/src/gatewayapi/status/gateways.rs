@@ -24,7 +24,6 @@ const ACCEPTED: &str = "Accepted";
 const LISTENERS_NOT_VALID: &str = "ListenersNotValid";
 
 /// The status of a GatewayClass.
-#[must_use]
 pub fn gateway_class_status(class: &ClassDecision) -> GatewayClassStatus {
     let generation = class.class.metadata.generation;
     let accepted = match class.refusal() {
@@ -35,7 +34,6 @@ pub fn gateway_class_status(class: &ClassDecision) -> GatewayClassStatus {
 }
 
 /// The status of a Gateway. `found` has the listener summaries from assembly, by IR name.
-#[must_use]
 pub fn gateway_status(context: &GatewayContext, found: &BTreeMap<Arc<str>, ListenerSummary>) -> GatewayStatus {
     let mut conditions = vec![accepted(context)];
     conditions.extend(context.conditions.iter().cloned());
@@ -106,7 +104,6 @@ pub fn named_envoy_proxies<'c>(
 
 /// The status of an EnvoyProxy, with one entry for each of our classes and Gateways that references it; `None` if none
 /// does. `found` is the EnvoyProxy object.
-#[must_use]
 pub fn envoy_proxy_status<'c>(
     key: &ObjectKey,
     found: Option<&Arc<EnvoyProxy>>,

@@ -20,7 +20,6 @@ const PROGRAMMED: &str = "Programmed";
 const LISTENERS_NOT_VALID: &str = "ListenersNotValid";
 
 /// The status of a ListenerSet whose Gateway is `context`. `found` has the listener summaries from assembly.
-#[must_use]
 pub fn listener_set_status(
     set: &ListenerSet,
     context: &GatewayContext,

@@ -75,7 +75,6 @@ pub(super) fn live_of<'l>(live: &'l LiveFleets, context: &GatewayContext) -> Opt
 
 /// The statuses of all objects we are responsible for, by kind and then by name. Without `live`, the live state of
 /// fleets, status fields that depend on it are omitted.
-#[must_use]
 pub fn object_statuses(
     resources: &Resources,
     config: &Config,
@@ -96,7 +95,6 @@ pub fn object_statuses(
 
 impl Statuses<'_> {
     /// The objects that may get a status from us, by kind and then by name.
-    #[must_use]
     pub fn subjects(&self) -> Vec<Subject> {
         // Policies are subjects even if they have no decision.
         let Translation { classes, fleets, routes, policies: _, listeners: _, xds: _, unclassed: _, wanted: _ } =
@@ -119,7 +117,6 @@ impl Statuses<'_> {
     }
 
     /// The status of one object; `None` if it gets none.
-    #[must_use]
     pub fn of(&self, subject: &Subject) -> Option<Value> {
         let Subject { kind, key } = subject;
         match kind {
@@ -138,7 +135,6 @@ impl Statuses<'_> {
 
     /// Like `of`, plus the parents whose entries must be left unchanged: our failed Gateways keep their fleets, so
     /// routes keep their previous status under them.
-    #[must_use]
     pub fn said(&self, subject: &Subject) -> DesiredStatus {
         let mut left_alone = Vec::new();
         if let SubjectKind::Route(kind) = subject.kind
@@ -151,7 +147,6 @@ impl Statuses<'_> {
     }
 
     /// Whether any Gateway uses the class, in which case it must not be deleted before them.
-    #[must_use]
     pub fn class_is_used(&self, name: &str) -> bool {
         self.translation.fleets.values().any(|fleet| &*fleet.class == name && !fleet.gateways.is_empty())
     }

@@ -26,7 +26,6 @@ pub struct PolicyAncestors<'a> {
 
 impl PolicyAncestors<'_> {
     /// The Gateways, ListenerSets and classes of ours that a policy affects.
-    #[must_use]
     pub fn of(&self, policy: &Written) -> Vec<ParentReference> {
         let own = &policy.id.key.namespace;
         let mut found: Vec<ParentReference> = Vec::new();
@@ -86,7 +85,6 @@ impl PolicyAncestors<'_> {
     }
 
     /// The objects of `kind` that a policy selects by their labels.
-    #[must_use]
     pub fn selected(&self, policy: &Written, kind: TargetKind) -> Vec<ObjectKey> {
         // Selection depends on neither attachments nor configuration.
         let (attachments, config) = (Attachments::default(), Config::default());

@@ -183,7 +183,6 @@ fn programmed(patched: &Patched, generation: i64) -> Condition {
 }
 
 /// The status of an EnvoyPatchPolicy in the IR, after its patches were applied.
-#[must_use]
 pub fn patched_status(policy: &EnvoyPatchPolicyStatus, patched: &Patched) -> ObjectStatus {
     let EnvoyPatchPolicyStatus { name, namespace, generation, status } = policy;
     let mut status = status.clone().unwrap_or_default();

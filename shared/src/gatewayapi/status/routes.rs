@@ -17,7 +17,6 @@ const MAX_PARENTS: usize = 32;
 
 /// The status of a route under our Gateways; other controllers' parents are left out. `listeners` has the listener
 /// summaries from assembly, by IR name.
-#[must_use]
 pub fn route_status(
     fragment: &RouteFragment,
     listeners: &BTreeMap<Arc<str>, ListenerSummary>,

@@ -45,7 +45,6 @@ impl SubjectKind {
     }
 
     /// Its row in the table of kinds.
-    #[must_use]
     pub const fn row(self) -> ObjectKind {
         match self {
             Self::GatewayClass => ObjectKind::GatewayClass,
@@ -59,13 +58,11 @@ impl SubjectKind {
     }
 
     /// Its API names.
-    #[must_use]
     pub const fn names(self) -> KindNames {
         self.row().names()
     }
 
     /// Which part of a status is ours.
-    #[must_use]
     pub const fn claim(self) -> StatusOwnership {
         match self {
             Self::GatewayClass => StatusOwnership::Conditions,
@@ -76,7 +73,6 @@ impl SubjectKind {
     }
 
     /// The kind with this name.
-    #[must_use]
     pub fn named(kind: &str) -> Option<Self> {
         let extension = Self::Written(WrittenKind::Extension);
         Self::all().chain([extension]).find(|candidate| candidate.names().kind == kind)
@@ -85,7 +81,6 @@ impl SubjectKind {
 
 impl Subject {
     /// An object of `kind`.
-    #[must_use]
     pub const fn new(kind: SubjectKind, key: ObjectKey) -> Self {
         Self { kind, key }
     }

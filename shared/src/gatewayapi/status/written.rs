@@ -22,7 +22,6 @@ impl Statuses<'_> {
 }
 
 /// The policies that affect our objects but aren't enforced as written, each with a message saying why.
-#[must_use]
 pub fn not_done(resources: &Resources, translation: &Translation) -> Vec<(WrittenId, String)> {
     let mut found: BTreeMap<&WrittenId, Vec<String>> = BTreeMap::new();
     let mut tell = |policy, words: String| {

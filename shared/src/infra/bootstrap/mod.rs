@@ -18,7 +18,6 @@ pub use self::options::{
 };
 
 /// The bootstrap document for these options, in the JSON form of `envoy.config.bootstrap.v3.Bootstrap`.
-#[must_use]
 pub fn bootstrap(options: &Options) -> Value {
     let Options {
         xds_host,
@@ -73,7 +72,6 @@ pub fn bootstrap(options: &Options) -> Value {
 }
 
 /// The bootstrap document as YAML text, for `--config-yaml`.
-#[must_use]
 pub fn to_yaml(document: &Value) -> String {
     // A JSON document always has a YAML form; JSON itself is YAML, should the emitter refuse one.
     serde_yaml::to_string(document).unwrap_or_else(|_| document.to_string())

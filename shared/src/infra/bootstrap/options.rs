@@ -65,7 +65,6 @@ pub enum XdsTransport {
 
 impl XdsTransport {
     /// Mutual TLS with the files a proxy container has.
-    #[must_use]
     pub fn in_container() -> Self {
         Self::MutualTls {
             certificate_path: "/sds/xds-certificate.json".to_owned(),
@@ -183,7 +182,6 @@ pub struct Options {
 
 impl Options {
     /// The options of a proxy container that belongs to the fleet `service_cluster`.
-    #[must_use]
     pub fn in_container(xds_host: impl Into<String>, service_cluster: impl Into<String>) -> Self {
         Self {
             xds_host: xds_host.into(),
@@ -206,7 +204,6 @@ impl Options {
     /// As in Envoy Gateway's host mode, there is no Prometheus listener (the ports of several Envoys would collide) and
     /// no local cluster (it would only delay the start). The admin interface is a socket in the Envoy's working
     /// directory, restricted to its user.
-    #[must_use]
     pub fn on_this_host(xds_host: impl Into<String>, xds_port: u16) -> Self {
         Self {
             xds_host: xds_host.into(),

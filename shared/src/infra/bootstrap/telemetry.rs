@@ -12,7 +12,6 @@ use crate::ir::infra::{ProxyInfra, ResolvedMetricSink};
 use crate::ir::tls::TlsUpstreamConfig;
 
 /// `options` with the fleet's settings that apply to an Envoy on this host.
-#[must_use]
 pub fn on_this_host(options: Options, fleet: &ProxyInfra, spec: &EnvoyProxySpec) -> Options {
     let metrics = spec.telemetry.as_ref().and_then(|telemetry| telemetry.metrics.as_ref());
     Options {
@@ -24,7 +23,6 @@ pub fn on_this_host(options: Options, fleet: &ProxyInfra, spec: &EnvoyProxySpec)
 }
 
 /// The IP family of the admin interface and the stats listener.
-#[must_use]
 pub fn ip_family(spec: &EnvoyProxySpec) -> IpFamily {
     match spec.ip_family {
         Some(ApiIpFamily::Ipv6) => IpFamily::V6,
@@ -34,7 +32,6 @@ pub fn ip_family(spec: &EnvoyProxySpec) -> IpFamily {
 }
 
 /// How the Prometheus response is compressed.
-#[must_use]
 pub fn compression(prometheus: &ProxyPrometheusProvider) -> Option<Compression> {
     Some(match prometheus.compression.as_ref()?.r#type {
         CompressorType::Gzip => Compression::Gzip,
@@ -44,7 +41,6 @@ pub fn compression(prometheus: &ProxyPrometheusProvider) -> Option<Compression> 
 }
 
 /// The stats matcher; `None`, which keeps all stats, if no matches are configured.
-#[must_use]
 pub fn stats_matcher(metrics: &ProxyMetrics) -> Option<StatsMatcher> {
     let mut matcher = StatsMatcher::default();
     for pattern in &metrics.matches {
@@ -60,7 +56,6 @@ pub fn stats_matcher(metrics: &ProxyMetrics) -> Option<StatsMatcher> {
 }
 
 /// The fleet's metric sinks: the ones translation resolved to endpoints, or else the ones in the EnvoyProxy.
-#[must_use]
 pub fn sinks(proxy: &ProxyInfra) -> Vec<MetricSink> {
     let resolved: Vec<MetricSink> = proxy.resolved_metric_sinks.iter().filter_map(resolved_sink).collect();
     let metrics = proxy.config.as_ref().and_then(|config| config.spec.telemetry.as_ref()?.metrics.as_ref());

@@ -89,7 +89,6 @@ pub struct LogLevels {
 }
 
 /// The log levels of a fleet's Envoys.
-#[must_use]
 pub fn log_levels(spec: &EnvoyProxySpec) -> LogLevels {
     let nothing = BTreeMap::new();
     let levels = spec.logging.as_ref().map_or(&nothing, |logging| &logging.level);

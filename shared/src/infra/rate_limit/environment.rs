@@ -29,7 +29,6 @@ pub(super) fn has_metrics(asked: &EnvoyGatewayRateLimit) -> bool {
 }
 
 /// The variables for every provider: its xDS configuration server, and the Redis URL if that is given literally.
-#[must_use]
 pub fn everywhere(asked: &EnvoyGatewayRateLimit, control_plane: &str) -> Vec<(&'static str, String)> {
     let mut said = vec![
         ("RUNTIME_ROOT", "/data".to_owned()),
@@ -54,7 +53,6 @@ pub fn everywhere(asked: &EnvoyGatewayRateLimit, control_plane: &str) -> Vec<(&'
 }
 
 /// The variables for the Redis at `url`.
-#[must_use]
 pub fn said_of_redis(url: &str) -> Vec<(&'static str, String)> {
     [("REDIS_URL", url.to_owned())].into_iter().chain(redis::variables(url)).collect()
 }

@@ -86,7 +86,6 @@ fn patch<'a>(said: Option<&'a KubernetesPatchSpec>, field: &'static str, shape: 
 }
 
 /// Validates the Redis settings of a service whose Secrets are in `namespace`.
-#[must_use]
 pub fn check(asked: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<Diagnostic> {
     let RateLimitDatabaseBackend { r#type: _, redis } = &asked.backend;
     let fault = |path: FieldPath, message: String| {

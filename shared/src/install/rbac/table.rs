@@ -135,7 +135,6 @@ const fn statuses(group: &'static str) -> Need {
 
 impl Need {
     /// The resources, sorted.
-    #[must_use]
     pub fn resources(&self) -> Vec<String> {
         let kinds = ObjectKind::ALL.iter().map(|kind| kind.names());
         let kinds = kinds.filter(|names| names.namespaced && names.group == self.group);

@@ -21,19 +21,16 @@ macro_rules! byte_string {
     ($name:ident) => {
         impl $name {
             /// The bytes.
-            #[must_use]
             pub fn as_slice(&self) -> &[u8] {
                 &self.0
             }
 
             /// The bytes, sharing their memory.
-            #[must_use]
             pub fn shared(&self) -> bytes::Bytes {
                 self.0.clone()
             }
 
             /// Whether there are none.
-            #[must_use]
             pub fn is_empty(&self) -> bool {
                 self.0.is_empty()
             }

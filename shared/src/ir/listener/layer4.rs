@@ -17,7 +17,6 @@ pub enum Layer4Route {
 
 impl Layer4Route {
     /// Where its traffic goes.
-    #[must_use]
     pub fn destination(&self) -> Option<&RouteDestination> {
         match self {
             Self::Tcp(route) => route.destination.as_deref(),

@@ -85,14 +85,12 @@ pub struct HttpRoute {
 
 impl HttpRoute {
     /// The route's own retry policy, or else that of its traffic policy.
-    #[must_use]
     pub fn effective_retry(&self) -> Option<&Retry> {
         self.retry.as_deref().or_else(|| self.traffic.as_ref()?.retry.as_deref())
     }
 
     /// Whether each backend needs its own cluster: for zone-aware or zone-weighted load balancing, to return errors for
     /// the unusable backends' share of requests, or because the backends are too different.
-    #[must_use]
     pub fn needs_cluster_per_setting(&self) -> bool {
         let load_balancer = self.traffic.as_ref().and_then(|traffic| traffic.cluster.load_balancer.as_ref());
         if load_balancer.is_some_and(|it| it.prefer_local.is_some() || !it.weighted_zones.is_empty()) {
@@ -104,7 +102,6 @@ impl HttpRoute {
     }
 
     /// Whether the upstream is resolved from the request's host.
-    #[must_use]
     pub fn is_dynamic_resolver(&self) -> bool {
         self.destination.as_deref().is_some_and(RouteDestination::is_dynamic_resolver)
     }

@@ -50,7 +50,6 @@ pub struct Principal {
 
 impl Authorization {
     /// Whether any rule matches on the client's geolocation.
-    #[must_use]
     pub fn uses_client_ip_geo_locations(&self) -> bool {
         self.rules.iter().any(|rule| !rule.principal.client_ip_geo_locations.is_empty())
     }

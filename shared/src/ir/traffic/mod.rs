@@ -87,7 +87,6 @@ pub struct TrafficFeatures {
 
 impl TrafficFeatures {
     /// Whether CONNECT requests are upgraded.
-    #[must_use]
     pub fn has_connect_upgrade(&self) -> bool {
         self.http_upgrade.iter().any(|upgrade| upgrade.r#type.eq_ignore_ascii_case("CONNECT"))
     }

@@ -120,7 +120,6 @@ pub struct RateLimitValueMetadata {
 
 impl RateLimitValue {
     /// The length of the unit in seconds; `None` if there is no limit, or Envoy doesn't support the unit.
-    #[must_use]
     pub const fn seconds(&self) -> Option<i64> {
         const DAY: i64 = 24 * 60 * 60;
         Some(match &self.unit {
@@ -138,7 +137,6 @@ impl RateLimitValue {
 
 impl RateLimitRule {
     /// Whether the rule has any match condition.
-    #[must_use]
     pub fn has_matches(&self) -> bool {
         !self.header_matches.is_empty()
             || self.path_match.is_some()
@@ -150,7 +148,6 @@ impl RateLimitRule {
 
 impl CidrMatch {
     /// Parses a CIDR range and clears its host bits; `None` if `text` is invalid.
-    #[must_use]
     pub fn of(text: &str) -> Option<Self> {
         let written = Self { cidr: text.to_owned(), ..Self::default() };
         let network = written.network()?;
@@ -159,7 +156,6 @@ impl CidrMatch {
     }
 
     /// The first address of the range, host bits cleared; `None` if the range is invalid.
-    #[must_use]
     pub fn network(&self) -> Option<IpAddr> {
         let (address, length) = self.cidr.split_once('/')?;
         let length: u32 = length.parse().ok()?;

@@ -52,7 +52,6 @@ pub struct HttpTimeout {
 
 impl Timeout {
     /// The timeouts that are set on a cluster; the others belong to routes and filters.
-    #[must_use]
     pub fn cluster_only(&self) -> ClusterTimeout {
         ClusterTimeout { tcp: self.tcp.clone(), http: self.http.as_ref().map(|http| http.cluster.clone()) }
     }

@@ -14,7 +14,6 @@ pub struct Document<'a> {
 }
 
 /// Splits at YAML document markers: `---` or `...` in the first column, where YAML allows them only as markers.
-#[must_use]
 pub fn documents(text: &str) -> Vec<Document<'_>> {
     let mut found = Vec::new();
     let (mut start, mut start_line, mut has_content) = (0, 1, false);

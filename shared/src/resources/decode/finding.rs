@@ -28,7 +28,6 @@ pub struct Finding {
 impl Finding {
     /// The finding for an object (`HTTPRoute shop/checkout`) that is also defined at `place`, where that definition
     /// wins.
-    #[must_use]
     pub fn overruled(file: String, line: usize, object: String, place: &str) -> Self {
         let message = format!(
             "it is defined at {place} too, and that one counts: remove one of the two, or give one another name"
@@ -38,20 +37,17 @@ impl Finding {
     }
 
     /// Where it is: `file:line`, or what the object came from.
-    #[must_use]
     pub fn place(&self) -> String {
         if self.line == 0 { self.file.clone() } else { format!("{}:{}", self.file, self.line) }
     }
 
     /// The field path relative to its object, without the `items[n]` prefix of a list.
-    #[must_use]
     pub fn field(&self) -> &str {
         let inside = self.path.strip_prefix("items[").and_then(|rest| rest.split_once(']'));
         inside.map_or(self.path.as_str(), |(_, path)| path.trim_start_matches('.'))
     }
 
     /// Whether it is about this object.
-    #[must_use]
     pub fn is_about(&self, kind: &str, key: &ObjectKey) -> bool {
         let named = self.object.as_ref().and_then(|object| object.strip_prefix(kind)?.strip_prefix(' '));
         let Some((namespace, name)) = named.map(|named| named.split_once('/').unwrap_or(("default", named))) else {
@@ -61,19 +57,16 @@ impl Finding {
     }
 
     /// The name of the ignored object, if this finding reports an unknown kind or version.
-    #[must_use]
     pub fn passed_over(&self) -> Option<&str> {
         self.object.as_ref().filter(|_| self.path.is_empty())?.rsplit(['/', ' ']).next()
     }
 
     /// Whether the ignored object may be the one called `key`.
-    #[must_use]
     pub fn passes_over(&self, key: &ObjectKey) -> bool {
         self.passed_over() == Some(&*key.name)
     }
 
     /// Whether it is about an object called `key` with an unknown kind, which could be a typo for any kind.
-    #[must_use]
     pub fn mistypes(&self, key: &ObjectKey) -> bool {
         let kind = self.object.as_ref().and_then(|object| object.split(' ').next());
         self.passes_over(key) && kind.is_some_and(|kind| ObjectKind::named(kind).is_none())

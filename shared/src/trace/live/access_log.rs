@@ -74,7 +74,6 @@ impl AccessLog {
     }
 
     /// Finds the line whose user agent, request ID or client address is one of `marks`.
-    #[must_use]
     pub fn find(&self, lines: &str, marks: &[String]) -> Option<Entry> {
         let candidates = lines.lines().filter(|line| marks.iter().any(|mark| line.contains(mark.as_str())));
         let is_meant = |entry: &Entry| {

@@ -96,7 +96,6 @@ fn sendable(request: &Request) -> Result<(), String> {
 }
 
 /// The result of a request in terms of our objects, compared with the prediction `foretold`.
-#[must_use]
 pub fn observed(facts: &Facts<'_>, foretold: &Trace, said: ProxyResult) -> Observed {
     let ProxyResult { proxy, answer, log } = said;
     let unfinished = answer.as_ref().is_ok_and(|answer| answer.unfinished);

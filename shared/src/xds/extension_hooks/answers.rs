@@ -63,7 +63,6 @@ pub(super) fn named(kind: ResourceType, body: &Bytes) -> Result<Resource, String
 }
 
 /// The validation error of a response, if any.
-#[must_use]
 pub fn unfit(hook: Hook, answer: &Answer) -> Option<String> {
     judge(hook, answer).err()
 }

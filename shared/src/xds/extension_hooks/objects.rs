@@ -21,7 +21,6 @@ pub(super) fn known_as<'k>(
 }
 
 /// The objects included in a hook request, as JSON.
-#[must_use]
 pub fn objects_in(question: &Question) -> Vec<Bytes> {
     let request = question.request.clone();
     let objects = match question.hook {

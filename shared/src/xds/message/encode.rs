@@ -16,7 +16,6 @@ use super::descriptors::Field;
 use super::descriptors::map_shapes::SHAPES;
 
 /// `message` in protobuf's wire format, with the entries of every map in order.
-#[must_use]
 pub fn encode<M: Message + Name>(message: &M) -> Vec<u8> {
     let mut bytes = message.encode_to_vec();
     let name = M::full_name();
@@ -27,7 +26,6 @@ pub fn encode<M: Message + Name>(message: &M) -> Vec<u8> {
 }
 
 /// Like `encode`, for a message whose type is only known at run time.
-#[must_use]
 pub fn encode_dynamic(message: &DynamicMessage) -> Vec<u8> {
     let mut bytes = message.encode_to_vec();
     let descriptor = message.descriptor();
@@ -38,7 +36,6 @@ pub fn encode_dynamic(message: &DynamicMessage) -> Vec<u8> {
 }
 
 /// `message` inside an `Any`, encoded as [`encode`] does.
-#[must_use]
 pub fn pack<M: Message + Name>(message: &M) -> Any {
     Any { type_url: M::type_url(), value: encode(message) }
 }
@@ -84,7 +81,6 @@ pub fn insert_field(message: &mut Vec<u8>, tag: u32, content: &[u8], comes_befor
 }
 
 /// How long a length-delimited field with `len` bytes of content is, tag and length included.
-#[must_use]
 pub fn field_len(tag: u32, len: usize) -> usize {
     key_len(tag) + encoded_len_varint(len as u64) + len
 }

@@ -99,7 +99,6 @@ enum Wire<'w> {
 }
 
 /// The first rule violation in an encoded message of this type: the field path and what is wrong with it.
-#[must_use]
 pub(in crate::xds) fn fault(message: &str, encoded: &[u8]) -> Option<String> {
     if message == ANY {
         return packed(encoded);

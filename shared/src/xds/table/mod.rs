@@ -42,7 +42,6 @@ impl ResourceType {
         [Self::Cluster, Self::Endpoints, Self::Secret, Self::Listener, Self::Route, Self::Runtime];
 
     /// The type URL on the wire.
-    #[must_use]
     pub const fn type_url(self) -> &'static str {
         match self {
             Self::Cluster => "type.googleapis.com/envoy.config.cluster.v3.Cluster",
@@ -55,19 +54,16 @@ impl ResourceType {
     }
 
     /// The name of the message.
-    #[must_use]
     pub fn message(self) -> &'static str {
         self.type_url().strip_prefix("type.googleapis.com/").unwrap_or_default()
     }
 
     /// The type with this URL, if it is one we serve.
-    #[must_use]
     pub fn from_type_url(url: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.type_url() == url)
     }
 
     /// Its human-readable name.
-    #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
             Self::Cluster => "cluster",
@@ -80,7 +76,6 @@ impl ResourceType {
     }
 
     /// Whether an Envoy that asks for this type without names wants all of it (xDS wildcard types, LDS and CDS).
-    #[must_use]
     pub const fn is_wildcard_by_default(self) -> bool {
         matches!(self, Self::Cluster | Self::Listener)
     }
@@ -99,14 +94,12 @@ pub struct Resource {
 
 impl Resource {
     /// The resource `name` with the encoded message `body`.
-    #[must_use]
     pub fn new(name: impl Into<Arc<str>>, body: impl Into<Bytes>) -> Self {
         let body = body.into();
         Self { name: name.into(), version: xxh3_64(&body), body }
     }
 
     /// The version in wire format.
-    #[must_use]
     pub fn version_info(&self) -> String {
         format!("{:016x}", self.version)
     }
@@ -150,7 +143,6 @@ impl TypeTable {
     }
 
     /// The resource with this name.
-    #[must_use]
     pub fn get(&self, name: &str) -> Option<&Arc<Resource>> {
         self.resources.get(name)
     }
@@ -161,19 +153,16 @@ impl TypeTable {
     }
 
     /// How many resources there are.
-    #[must_use]
     pub fn len(&self) -> usize {
         self.resources.len()
     }
 
     /// Whether there are none.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.resources.is_empty()
     }
 
     /// The version of the whole set in wire format (SotW). Equal sets have equal versions.
-    #[must_use]
     pub fn version_info(&self) -> String {
         format!("{:032x}", self.digest)
     }
@@ -215,7 +204,6 @@ pub struct Table {
 
 impl Table {
     /// The resources of one type.
-    #[must_use]
     pub const fn of(&self, kind: ResourceType) -> &TypeTable {
         match kind {
             ResourceType::Cluster => &self.clusters,
@@ -240,7 +228,6 @@ impl Table {
     }
 
     /// A short version hash of the whole table, for display.
-    #[must_use]
     pub fn version(&self) -> String {
         let digest =
             ResourceType::ALL.iter().fold(0u128, |sum, kind| sum.rotate_left(19).wrapping_add(self.of(*kind).digest));

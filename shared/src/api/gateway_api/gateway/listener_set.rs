@@ -36,7 +36,6 @@ pub struct ListenerSetStatus {
 
 impl ListenerSet {
     /// The parent Gateway; `None` if the parent is of another kind.
-    #[must_use]
     pub fn gateway(&self) -> Option<ObjectKey> {
         let parent = &self.spec.parent_ref;
         let own = self.key().namespace;

@@ -32,7 +32,6 @@ pub struct Attached<'a> {
 }
 
 /// The policies attached to `holder`, oldest first, each once per section.
-#[must_use]
 pub fn attached<'a>(view: &View<'a>, holder: Holder<'_>) -> Vec<Attached<'a>> {
     let mut found = by_name(view, holder.kind, holder.key);
     for policy in view.selecting(holder.kind, &holder.key.namespace) {
@@ -44,7 +43,6 @@ pub fn attached<'a>(view: &View<'a>, holder: Holder<'_>) -> Vec<Attached<'a>> {
 }
 
 /// The policies that target an object by name, oldest first.
-#[must_use]
 pub fn attached_by_name<'a>(view: &View<'a>, kind: TargetKind, key: &ObjectKey) -> Vec<Attached<'a>> {
     in_order(by_name(view, kind, key))
 }
@@ -99,7 +97,6 @@ fn looks_into(view: &View<'_>, own: &str, namespaces: Option<&TargetSelectorName
 
 /// Why the policy at `index` isn't accepted at its target: the section doesn't exist, or an older policy of the same
 /// kind has the same target. `target` names the object in messages.
-#[must_use]
 pub fn refusal(
     attached: &[Attached<'_>],
     index: usize,
@@ -120,7 +117,6 @@ pub fn refusal(
 }
 
 /// The winning (oldest) policy of `kind` on one section of an object, or on the whole object.
-#[must_use]
 pub fn winner<'a>(attached: &[Attached<'a>], kind: WrittenKind, section: Option<&str>) -> Option<&'a Arc<Written>> {
     attached.iter().find(|it| it.policy.id.kind == kind && it.section == section).map(|it| it.policy)
 }

@@ -27,7 +27,6 @@ pub struct PolicyDecision {
 
 impl PolicyDecision {
     /// A decision that accepts the policy, with nothing else to report.
-    #[must_use]
     pub const fn accepted(policy: WrittenId, ancestor: ParentReference) -> Self {
         Self {
             policy,
@@ -47,7 +46,6 @@ pub(in crate::gatewayapi) fn sort(decisions: &mut [PolicyDecision]) {
 }
 
 /// The decisions about one policy. `decisions` must be sorted by policy.
-#[must_use]
 pub fn about<'d>(decisions: &'d [PolicyDecision], policy: &WrittenId) -> &'d [PolicyDecision] {
     let (_, from) = decisions.split_at(decisions.partition_point(|it| it.policy < *policy));
     let (about, _) = from.split_at(from.partition_point(|it| it.policy == *policy));
@@ -55,7 +53,6 @@ pub fn about<'d>(decisions: &'d [PolicyDecision], policy: &WrittenId) -> &'d [Po
 }
 
 /// The `ancestorRef` of a Gateway, GatewayClass or ListenerSet, or of one of its sections.
-#[must_use]
 pub fn ancestor(kind: &str, key: &ObjectKey, section: Option<&str>) -> ParentReference {
     ParentReference {
         group: Some(Gateway::GROUP.to_owned()),

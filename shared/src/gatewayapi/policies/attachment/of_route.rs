@@ -42,14 +42,12 @@ pub struct AtListener {
 
 impl<'v, 'a> RoutePolicies<'v, 'a> {
     /// Looks up the policies attached to the route.
-    #[must_use]
     pub fn find(view: &'v View<'a>, kind: RouteKind, key: &'v ObjectKey, labels: &Labels) -> Self {
         let attached = attached(view, Holder { kind: target_kind(kind), key, labels });
         Self { view, kind, key, attached, applied: RefCell::default() }
     }
 
     /// The effect on the rules at a listener; `names` are the names of all rules.
-    #[must_use]
     pub fn at(
         &self,
         names: &[Option<&str>],
@@ -105,7 +103,6 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
     }
 
     /// The `routingType` that policies set under `parent`, at `section` if the route names one.
-    #[must_use]
     pub fn routing(
         &self,
         names: &[Option<&str>],
@@ -185,7 +182,6 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
 
     /// The decision for each policy under each parent. `names` are the names of all rules; `listeners` looks up a
     /// listener by its IR name.
-    #[must_use]
     pub fn decisions<'l>(
         &self,
         names: &[Option<&str>],
@@ -258,7 +254,6 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
 }
 
 /// The policy target kind for a route kind.
-#[must_use]
 pub const fn target_kind(kind: RouteKind) -> TargetKind {
     match kind {
         RouteKind::Http => TargetKind::HttpRoute,

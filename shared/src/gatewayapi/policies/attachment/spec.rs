@@ -26,7 +26,6 @@ pub struct Spec<T> {
 
 impl<T: DeserializeOwned + Default> Spec<T> {
     /// Parses a policy's spec. Validation errors that an API server would reject it for are faults too.
-    #[must_use]
     pub fn of(policy: &Written) -> Self {
         Self::read(&policy.spec).refused(&policy.refusals)
     }
@@ -40,7 +39,6 @@ impl<T: DeserializeOwned + Default> Spec<T> {
     }
 
     /// Parses a raw spec.
-    #[must_use]
     pub fn read(written: &Value) -> Self {
         let mut written = written.clone();
         let mut faults = Vec::new();

@@ -43,7 +43,6 @@ fn origin_match(origin: &str) -> StringMatch {
 
 /// An extra route for preflight requests, if `route` needs one: it has CORS and matches a method other than OPTIONS.
 /// Browsers send no cookies with a preflight request, so a route that matches on cookies gets none.
-#[must_use]
 pub fn preflight(route: &IrRoute) -> Option<IrRoute> {
     let method = route.header_matches.iter().find(|header| header.name == ":method")?;
     if route.cors.is_none() || method.exact.as_deref() == Some("OPTIONS") || !route.cookie_matches.is_empty() {

@@ -89,7 +89,6 @@ const STEPS: &[Step] = &[
 
 /// The combined effect of the filters of a rule (IR name `rule`) or backendRef, and their faults. Fault paths are
 /// relative to the rule.
-#[must_use]
 pub fn filters(scope: &Scope<'_, '_>, rule: &str, list: &[HttpRouteRuleFilter]) -> (Filters, Vec<RouteFault>) {
     let mut filters = Filters::default();
     let mut faults = Vec::new();

@@ -24,7 +24,6 @@ pub struct Destination {
 }
 
 /// The setting `name` for a backendRef. With weight 0 it has only a name and a weight.
-#[must_use]
 pub fn destination(scope: &Scope<'_, '_>, target: &Target<'_>, name: Arc<str>) -> Destination {
     let weight = target.weight.map_or(1, |weight| u32::try_from(weight).unwrap_or(0));
     let bare = DestinationSetting { name, weight: Some(weight), ..DestinationSetting::default() };

@@ -31,7 +31,6 @@ pub struct Combination<'r, M> {
 }
 
 /// Every match of the rule with every match of its filters: a request must meet one of each.
-#[must_use]
 pub fn combinations<'r, M>(rule: &'r [M], filters: &'r [HttpRouteMatchFilter]) -> Vec<Combination<'r, M>> {
     let of_rule = |rule: Option<(usize, &'r M)>| {
         let alone = filters.is_empty().then_some(Combination { rule, cookies: &[] });

@@ -38,7 +38,6 @@ pub struct RuleRoutes {
 }
 
 /// Translates all rules of a route.
-#[must_use]
 pub fn rules<M: RequestMatch>(scope: &Scope<'_, '_>, route: &RequestRoute<M>) -> Rules<Vec<RuleRoutes>>
 where
     RequestRoute<M>: Object,

@@ -40,19 +40,16 @@ pub mod reason {
 
 impl RouteFault {
     /// A fault that keeps the rule from being accepted.
-    #[must_use]
     pub fn accepted(path: FieldPath, reason: &'static str, message: impl Into<String>) -> Self {
         Self { condition: FaultCondition::Accepted, diagnostic: Diagnostic::new(path, reason, message) }
     }
 
     /// A fault for a reference that can't be resolved.
-    #[must_use]
     pub fn reference(path: FieldPath, reason: &'static str, message: impl Into<String>) -> Self {
         Self { condition: FaultCondition::ResolvedRefs, diagnostic: Diagnostic::new(path, reason, message) }
     }
 
     /// A backend without endpoints.
-    #[must_use]
     pub fn no_endpoints(path: FieldPath, message: impl Into<String>) -> Self {
         Self {
             condition: FaultCondition::BackendsAvailable,

@@ -4,7 +4,6 @@ use crate::api::gateway_api::http_route::RequestRouteRule;
 use crate::ir::traffic::retry::{BackOffPolicy, PerRetryPolicy, Retry, RetryOn};
 
 /// The retries of a rule (GEP-1731). Numbers beyond what Envoy takes saturate.
-#[must_use]
 pub fn retry<M>(rule: &RequestRouteRule<M>) -> Option<Retry> {
     let retry = rule.retry.as_ref()?;
     let back_off = retry.backoff.map(|base| BackOffPolicy { base_interval: Some(base), max_interval: None });

@@ -28,7 +28,6 @@ pub struct Shared {
 }
 
 /// The name of the shared cluster for the backend `target`; `None` if the rule needs its own cluster.
-#[must_use]
 pub fn name(scope: &Scope<'_, '_>, target: &Target<'_>, setting: &DestinationSetting) -> Option<Arc<str>> {
     let gateway = scope.gateway?;
     let MergeBackendsConfig { selector } = gateway.merge_backends.as_ref()?;
@@ -61,7 +60,6 @@ fn labels<'a>(scope: &Scope<'_, 'a>, kind: &str, key: &ObjectKey) -> Option<&'a 
 }
 
 /// Whether the backends of one rule must stay in one cluster: for failover, consistent hashing or session persistence.
-#[must_use]
 pub fn stay_together(scope: &Scope<'_, '_>, settings: &[DestinationSetting], keeps_clients: bool) -> bool {
     let by_hash =
         || scope.gateway.and_then(|it| it.traffic.as_ref()).is_some_and(|above| is_hashed(&above.policy.spec));
@@ -73,7 +71,6 @@ fn is_hashed(spec: &Value) -> bool {
 }
 
 /// The destination, with each setting that has an entry in `names` replaced by a reference to that shared cluster.
-#[must_use]
 pub fn shared(destination: &RouteDestination, names: &[Option<Arc<str>>]) -> Option<Shared> {
     if names.iter().all(Option::is_none) {
         return None;
@@ -101,7 +98,6 @@ pub fn shared(destination: &RouteDestination, names: &[Option<Arc<str>>]) -> Opt
 }
 
 /// Whether a rule with these effective policies needs cluster settings that differ from the Gateway's.
-#[must_use]
 pub fn needs_own_clusters(listener: &ListenerContext, policies: &[Arc<Applied>]) -> bool {
     let is_own = |applied: &Applied| !listener.above.iter().any(|above| above.policy.id == applied.policy);
     listener.shapes_clusters

@@ -4,7 +4,6 @@ use crate::api::duration::Duration;
 use crate::api::gateway_api::http_route::RequestRouteRule;
 
 /// The timeout of a rule. If the rule has retries, `backendRequest` is the per-try timeout instead.
-#[must_use]
 pub fn timeout<M>(rule: &RequestRouteRule<M>) -> Option<Duration> {
     let timeouts = rule.timeouts.as_ref()?;
     timeouts.backend_request.filter(|_| rule.retry.is_none()).or(timeouts.request)
