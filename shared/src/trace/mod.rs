@@ -128,7 +128,7 @@ fn followed(facts: &Facts<'_>, request: &Request, entry: &Entry, trace: Trace) -
     };
     let trace = Trace { client, ..trace };
     if door.manager.strip_trailing_host_dot {
-        request.authority = request.authority.trim_end_matches('.').to_owned();
+        request.authority = request::without_trailing_dot(&request.authority);
     }
     let configuration = match &door.manager.route_specifier {
         Some(RouteSpecifier::Rds(rds)) => routes(table, &rds.route_config_name, &request.authority),

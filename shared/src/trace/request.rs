@@ -70,13 +70,15 @@ impl Request {
             let (name, value) = (name.trim().to_ascii_lowercase(), value.trim().to_owned());
             if name == "host" { authority = value } else { others.push((name, value)) }
         }
-        let named = authority.split(':').next().unwrap_or_default();
+        // A server name has no dot at its end (RFC 6066 section 3); TLS clients take it off.
+        let named =
+            server_name.unwrap_or_else(|| without_port(&authority).trim_matches(['[', ']'])).trim_end_matches('.');
         Ok(Self {
             method,
             secure,
             address: address.trim_matches(['[', ']']).to_owned(),
             port: port.into(),
-            server_name: if secure { server_name.unwrap_or(named).to_ascii_lowercase() } else { String::new() },
+            server_name: if secure { named.to_ascii_lowercase() } else { String::new() },
             path: uri.path_and_query().map_or_else(|| "/".to_owned(), ToString::to_string),
             authority,
             headers: others,
@@ -143,6 +145,12 @@ impl fmt::Display for Request {
     }
 }
 
+/// An authority without the dot at the end of its host, as Envoy's `strip_trailing_host_dot` makes it.
+pub(super) fn without_trailing_dot(authority: &str) -> String {
+    let host = without_port(authority);
+    [host.strip_suffix('.').unwrap_or(host), authority.strip_prefix(host).unwrap_or_default()].concat()
+}
+
 /// A host without its port.
 pub(super) fn without_port(host: &str) -> &str {
     match host.rsplit_once(':') {
@@ -173,6 +181,8 @@ mod tests {
         assert_eq!((request.port, request.server_name.as_str()), (8443, "shop.example.com"));
         assert_eq!((request.host(), request.bare_path()), ("Shop.example.com", "/a"));
         assert_eq!(read("http://[::1]:80/", &[]).unwrap().host(), "[::1]");
+        assert_eq!(read("https://[::1]:8443/", &[]).unwrap().server_name, "::1");
+        assert_eq!(read("https://shop.example.com./", &[]).unwrap().server_name, "shop.example.com");
     }
 
     #[test]
@@ -182,5 +192,13 @@ mod tests {
         }
         assert!(Request::parse("GETT", "h", &[], None).unwrap_err().contains("GETT is no method"));
         assert!(read("POST", &[]).unwrap_err().contains("POST what?"));
+    }
+
+    #[test]
+    fn one_dot_goes_from_the_end_of_a_host() {
+        assert_eq!(
+            ["a.b.", "a.b.:80", "a.b..", "a.b:80"].map(without_trailing_dot),
+            ["a.b", "a.b:80", "a.b.", "a.b:80"]
+        );
     }
 }

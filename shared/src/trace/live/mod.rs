@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use http::uri::{Authority, PathAndQuery};
 use http::{HeaderName, HeaderValue};
 
 use super::connection;
@@ -21,6 +22,8 @@ pub(super) mod flags;
 
 /// Headers that relate to a body; a live request has none.
 const OF_A_BODY: [&str; 4] = ["content-length", "transfer-encoding", "trailer", "expect"];
+/// The values of `Connection` that remove no header by which a request is routed.
+const CONNECTION_OPTIONS: [&str; 3] = ["close", "keep-alive", "upgrade"];
 
 /// Where to send a request, and where the proxy logs it.
 #[derive(Clone, Debug)]
@@ -78,10 +81,15 @@ fn sendable(request: &Request) -> Result<(), String> {
     if request.from.is_some() {
         return Err("nobody can send from another's address; leave out --client".to_owned());
     }
-    if !request.path.starts_with('/') {
+    // A client cuts a path at `#`.
+    let is_sent_whole = request.path.parse::<PathAndQuery>().is_ok_and(|path| path == *request.path);
+    if !request.path.starts_with('/') || !is_sent_whole {
         return Err(format!("{:?} is no path", request.path));
     }
-    HeaderValue::from_str(&request.authority).map_err(|_| format!("{:?} is no host", request.authority))?;
+    request.authority.parse::<Authority>().map_err(|_| format!("{:?} is no host", request.authority))?;
+    if request.server_name.ends_with('.') || !request.secure && !request.server_name.is_empty() {
+        return Err(format!("{:?} wouldn't be sent as the server name", request.server_name));
+    }
     for (name, value) in &request.headers {
         if OF_A_BODY.contains(&name.as_str()) {
             return Err(format!("no body is sent, so there can't be the header {name}"));
@@ -91,6 +99,13 @@ fn sendable(request: &Request) -> Result<(), String> {
             .filter(|name| *name != http::header::HOST)
             .ok_or_else(|| format!("{name:?} is no name of a header beside the host"))?;
         HeaderValue::from_str(value).map_err(|_| format!("the header {name} has a character that can't be sent"))?;
+        if value.trim() != value {
+            return Err(format!("the header {name} has blanks around its value, which a proxy takes off"));
+        }
+        let is_option = |word: &str| CONNECTION_OPTIONS.iter().any(|it| it.eq_ignore_ascii_case(word.trim()));
+        if name == "connection" && !value.split(',').all(is_option) {
+            return Err("a proxy removes the headers that the header connection names; leave them out".to_owned());
+        }
     }
     Ok(())
 }
@@ -272,5 +287,23 @@ mod tests {
         }
         let from = Request::parse("GET", "h", &[], None).unwrap().from(Some([10, 0, 0, 1].into()));
         assert!(sendable(&from).unwrap_err().contains("--client"));
+    }
+
+    #[test]
+    fn what_a_proxy_would_route_differently_from_the_trace_is_refused() {
+        let upgrade = ["Connection: keep-alive, Upgrade".to_owned()];
+        let good = Request::parse("GET", "https://shop.example.com./a?b", &upgrade, None).unwrap();
+        assert_eq!(sendable(&good), Ok(()));
+        let with = |name: &str, value: &str| Request { headers: vec![(name.into(), value.into())], ..good.clone() };
+        for odd in [
+            Request { path: "/bank#/../shop".to_owned(), ..good.clone() },
+            Request { authority: "bank.example.com ".to_owned(), ..good.clone() },
+            Request { server_name: "bank.example.com.".to_owned(), ..good.clone() },
+            Request { secure: false, ..good.clone() },
+            with("x-tenant", " bank"),
+            with("connection", "close, x-tenant"),
+        ] {
+            assert!(sendable(&odd).is_err(), "{odd:?}");
+        }
     }
 }
