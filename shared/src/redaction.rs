@@ -116,19 +116,8 @@ fn is_secret(name: &str) -> bool {
 
 /// `text` without passwords in URLs, bearer tokens, private keys in PEM form, and private parts of JSON web keys.
 pub fn text(text: &str) -> String {
-    if text.contains("\"keys\"")
-        && let Ok(mut keys) = serde_json::from_str::<Value>(text)
-    {
-        let all = keys.get_mut("keys").and_then(Value::as_array_mut).into_iter().flatten();
-        for key in all.filter_map(Value::as_object_mut) {
-            for (name, value) in key.iter_mut().filter(|(name, _)| PRIVATE_JWK.contains(&name.as_str())) {
-                // "redacted" in base64url, so that the key still parses.
-                *value = if name == "k" { "cmVkYWN0ZWQ".into() } else { Value::Null };
-            }
-            key.retain(|_, value| !value.is_null());
-        }
-        return keys.to_string();
-    }
+    let key_set = without_private_keys(text);
+    let text = key_set.as_deref().unwrap_or(text);
     let mut covered = String::with_capacity(text.len());
     let mut in_key = false;
     for line in text.split_inclusive('\n') {
@@ -140,6 +129,19 @@ pub fn text(text: &str) -> String {
         }
     }
     covered
+}
+
+/// A JSON web key set without the private parts of its keys; `None` if `text` is none.
+fn without_private_keys(text: &str) -> Option<String> {
+    let mut set: Value = text.contains("\"keys\"").then(|| serde_json::from_str(text).ok())??;
+    for key in set.get_mut("keys")?.as_array_mut()?.iter_mut().filter_map(Value::as_object_mut) {
+        for (name, value) in key.iter_mut().filter(|(name, _)| PRIVATE_JWK.contains(&name.as_str())) {
+            // "redacted" in base64url, so that the key still parses.
+            *value = if name == "k" { "cmVkYWN0ZWQ".into() } else { Value::Null };
+        }
+        key.retain(|_, value| !value.is_null());
+    }
+    Some(set.to_string())
 }
 
 /// Redacts a proxy's log like any text, and also URL queries. `debug` and `trace` lines and crash dumps are dropped,
@@ -183,12 +185,15 @@ fn cover_text(value: &mut String) {
 }
 
 fn of_line(line: &str) -> String {
-    // Matches a route match as we print it, `header x-api-key VALUE`, and a YAML field. Both may be inside a JSON
+    // Matches a route match as we print it, `header x-api-key VALUE`, and a YAML or JSON field. Both may be inside a JSON
     // string. The value of a match has no end marker, so the rest of that string is redacted too.
     static NAMED: LazyLock<Option<Regex>> = LazyLock::new(|| {
         let (names, fields) = (SECRET.join("|").replace('-', "[-_]"), TELLING.join("|"));
         let of_match = format!(r"((?:header|query|cookie) (?i-u:[\w-]*(?:{names})[\w-]*) )");
-        Regex::new(&format!(r#"{of_match}(?:[^"\\\n]|\\.)+|((?:{fields}): (?:\\?"|')?)[^\s,"'\\{{}}|>]+"#)).ok()
+        Regex::new(&format!(
+            r#"{of_match}(?:[^"\\\n]|\\.)+|((?:{fields})(?:: (?:\\?"|')?|\\?": ?\\?"))[^\s,"'\\{{}}|>]+"#
+        ))
+        .ok()
     });
     let line = NAMED.as_ref().map_or(line.into(), |named| named.replace_all(line, format!("${{1}}${{2}}{REDACTED}")));
     let line = behind(&line, "Bearer ", |rest| {
@@ -288,5 +293,24 @@ value: "hush"
 [12:02][7][critical][backtrace] Caught Segmentation fault
 "#;
         assert_eq!(proxy_log(log), covered);
+    }
+
+    #[test]
+    fn every_kind_of_secret_goes_from_texts_and_from_values() {
+        for secret in [
+            r#"{"keys":[],"url":"redis://u:HUSH@db"}"#,
+            r#"{"nested":{"keys":1},"header":"Bearer HUSH"}"#,
+            r#"{"keys":[{"k":"HUSH"}]}"#,
+            r#"{"keys":[],"password":"HUSH","token": "HUSH"}"#,
+            "redis://u:HUSH@db",
+            "Bearer HUSH",
+            "password: HUSH",
+            "-----BEGIN PRIVATE KEY-----\nHUSH\n-----END PRIVATE KEY-----",
+        ] {
+            let mut value = Value::from(secret);
+            cover(&mut value);
+            assert!(!text(secret).contains("HUSH"), "{secret}");
+            assert_eq!(value, text(secret));
+        }
     }
 }
