@@ -307,7 +307,7 @@ fn own_secrets(listener: &HttpListener) -> Made {
         if let Some(authority) = &tls.ca_certificate {
             resources.optional_secret(secrets::authority(authority, tls.crl.as_ref()));
         }
-        for url in sds::servers(&tls.certificates, None) {
+        for url in sds::servers(&tls.certificates, tls.ca_certificate.as_ref()) {
             match sds::server_cluster(&url) {
                 Ok(cluster) => resources.cluster(&cluster),
                 Err(invalid) => problems.push(invalid.of(&listener.core.name)),
@@ -423,4 +423,23 @@ fn problems(cache: &Cache) -> Vec<Problem> {
     let of_ports = cache.ports.values().flat_map(|port| &port.made.problems);
     let of_shared = cache.shared_clusters.values().flat_map(|shared| &shared.made.problems);
     of_ports.chain(of_listeners).chain(of_shared).chain(&cache.global.problems).cloned().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_sds_server_of_a_client_ca_gets_its_cluster() {
+        let sds = serde_json::json!({"secretName": "ca", "scheme": "unix", "address": "/run/sds.sock"});
+        let tls = serde_json::json!({"caCertificate": {"name": "ca", "sds": sds}});
+        let http = serde_json::json!({"http": [{"name": "l", "address": "::", "port": 443, "tls": tls}]});
+        let routes = serde_json::json!([{"name": "r", "destination": {"name": "d"}, "tls": {"terminate": tls}}]);
+        let tcp = serde_json::json!({"tcp": [{"name": "l", "address": "::", "port": 443, "routes": routes}]});
+        for ir in [http, tcp] {
+            let ir = Arc::new(serde_json::from_value(ir).unwrap());
+            let draft = translate(&ir, &Options::default(), &mut Cache::default()).unwrap();
+            assert!(draft.table.of(ResourceType::Cluster).iter().any(|it| it.name.starts_with("sds_")), "{ir:?}");
+        }
+    }
 }

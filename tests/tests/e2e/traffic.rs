@@ -31,6 +31,20 @@ async fn post(port: u16, host: &str, bytes: usize) -> String {
 }
 
 #[tokio::test]
+async fn a_local_limit_for_each_user_holds_among_many_users() {
+    let rule = "{clientSelectors: [{headers: [{name: x-user, type: Distinct}]}], limit: {requests: 1, unit: Hour}}";
+    let limited = shaped("users", &format!("  rateLimit: {{type: Local, local: {{rules: [{rule}]}}}}"));
+    let Some(serving) = Serving::start(&[&limited]).await else { return };
+    serving.ask(&get("users.example.com/")).await;
+    for expected in [200, 429] {
+        for user in 0..100 {
+            let ask = get("users.example.com/").header("x-user", &user.to_string());
+            assert_eq!(statuses(serving.port, &ask).await, [expected], "user {user}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn each_proxy_limits_requests_by_itself() {
     // One more listener: what is said of a Gateway counts on each of them.
     let second = free_port();

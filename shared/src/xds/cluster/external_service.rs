@@ -77,7 +77,7 @@ impl ExternalService<'_> {
             ..DestinationSetting::default()
         }];
         let endpoint_type = if server.is_name() { EndpointType::Dns } else { EndpointType::Static };
-        let socket = server.tls.then(|| public_socket(&server.host));
+        let socket = server.tls.then(|| public_socket(&server.host, strict));
         add_cluster(
             &ClusterSource {
                 traffic,

@@ -94,7 +94,7 @@ pub(in crate::xds) fn add_tcp_resources(
         }
         let Some(terminating) = route.tls.as_ref().and_then(|tls| tls.terminate.as_ref()) else { continue };
         add_terminating_secrets(terminating, resources);
-        for url in sds::servers(&terminating.certificates, None) {
+        for url in sds::servers(&terminating.certificates, terminating.ca_certificate.as_ref()) {
             note(sds::server_cluster(&url).map(|cluster| resources.cluster(&cluster)), &route.name, problems);
         }
     }

@@ -1,5 +1,6 @@
 //! TLS towards upstreams.
 
+use std::net::IpAddr;
 use std::sync::LazyLock;
 
 use super::parameters::parameters;
@@ -31,13 +32,19 @@ pub(in crate::xds) fn placeholder_socket() -> TransportSocket {
     PLACEHOLDER.clone()
 }
 
-/// The transport socket for a public server, whose certificate is verified against the system CA bundle.
-pub(in crate::xds) fn public_socket(server: &str) -> TransportSocket {
+/// The transport socket for a public server, whose certificate is verified against the system CA bundle. If
+/// `strict`, it also has to be a certificate for `server`; Envoy doesn't check that by itself.
+pub(in crate::xds) fn public_socket(server: &str, strict: bool) -> TransportSocket {
+    let kind = if server.parse::<IpAddr>().is_ok() { SanType::IpAddress } else { SanType::Dns };
+    let trust = CertificateValidationContext {
+        match_typed_subject_alt_names: strict.then(|| name_matcher(kind, server)).into_iter().collect(),
+        ..system_trust()
+    };
     let context = UpstreamTlsContext {
         sni: server.to_owned(),
         common_tls_context: Some(CommonTlsContext {
             tls_params: Some(newest()),
-            validation_context_type: Some(common_tls_context::ValidationContextType::ValidationContext(system_trust())),
+            validation_context_type: Some(common_tls_context::ValidationContextType::ValidationContext(trust)),
             ..CommonTlsContext::default()
         }),
         ..UpstreamTlsContext::default()
@@ -157,4 +164,25 @@ fn validation(
 
 fn name_matcher(kind: SanType, value: &str) -> SubjectAltNameMatcher {
     SubjectAltNameMatcher { san_type: kind.into(), matcher: Some(exact(value)), ..SubjectAltNameMatcher::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_public_server_has_to_show_a_certificate_for_its_own_name() {
+        for (server, kind) in [("keys.example.com", SanType::Dns), ("192.0.2.1", SanType::IpAddress)] {
+            let Some(transport_socket::ConfigType::TypedConfig(config)) = public_socket(server, true).config_type
+            else {
+                panic!("no TLS")
+            };
+            let context: UpstreamTlsContext = prost::Message::decode(&*config.value).unwrap();
+            let trust = context.common_tls_context.unwrap().validation_context_type;
+            let Some(common_tls_context::ValidationContextType::ValidationContext(trust)) = trust else {
+                panic!("no CA")
+            };
+            assert_eq!(trust.match_typed_subject_alt_names, [name_matcher(kind, server)]);
+        }
+    }
 }
