@@ -268,10 +268,12 @@ impl Inspect for InspectService {
                 let outcome = Arc::clone(&translated.outcome);
                 self.changes.make(self.known.witnesses.clone(), outcome, whose, wanted, after).await
             } else {
-                if reset {
+                let answers = self.known.witnesses.levels(&translated.outcome, &ir_key, named, &wanted).await;
+                // A proxy that didn't respond may still have its override, so the scheduled revert stays.
+                if reset && answers.1.is_empty() {
                     self.changes.forget(&whose);
                 }
-                self.known.witnesses.levels(&translated.outcome, &ir_key, named, &wanted).await
+                answers
             };
             told.iter_mut().for_each(|it| it.resets_in_seconds = self.changes.left(&ir_key, &it.proxy));
             items.extend(told);

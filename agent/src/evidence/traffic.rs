@@ -41,7 +41,8 @@ const OF_LISTENER: &str = "http%5C.https%3F-[0-9]%2B%5C.downstream_rq_(completed
 /// State kept between samples: open admin connections, and the cluster names of each fleet.
 #[derive(Default)]
 pub struct Counting {
-    open: HashMap<String, Admin>,
+    /// By fleet and proxy: the Envoys of this host all have one name until they connect.
+    open: HashMap<(Arc<str>, String), Admin>,
     names: HashMap<Arc<str>, (String, Arc<Names>)>,
 }
 
@@ -70,7 +71,7 @@ impl EvidenceSources {
                 }
             };
             let asked = proxies.into_iter().map(|(name, proxy)| {
-                let open = counting.open.remove(&name);
+                let open = counting.open.remove(&(Arc::clone(ir_key), name.clone()));
                 let (snapshot, names) = (&snapshot, &names);
                 async move {
                     let _room = self.room.acquire().await;
@@ -88,7 +89,7 @@ impl EvidenceSources {
                 let counted = Counted { proxy: proxy.clone(), at, ..Counted::default() };
                 sample.proxies.push(match answer {
                     Ok((admin, figures)) => {
-                        counting.open.insert(proxy, admin);
+                        counting.open.insert((Arc::clone(ir_key), proxy), admin);
                         Counted { series: names.series(&facts, ir_key, &snapshot.table, &figures), ..counted }
                     }
                     Err(why) => Counted { unknown: Some(why), ..counted },

@@ -39,7 +39,7 @@ fn is_named_by_a_gateway(resources: &Resources, key: &ObjectKey) -> bool {
     by_gateway.any(|gateway| {
         let named = gateway.spec.infrastructure.as_ref().and_then(|it| it.parameters_ref.as_ref());
         named.is_some_and(|named| named.kind == EnvoyProxy::KIND && *named.name == *key.name)
-    }) && !by_class.any(|named| *named.name == *key.name)
+    }) && !by_class.any(|named| *named.name == *key.name && named.namespace.as_deref() == Some(&key.namespace))
 }
 
 /// The EnvoyProxy with a deletion timestamp. One that already has it is returned as the same `Arc`.
@@ -128,5 +128,14 @@ mod tests {
         let outcome = last_of(vec![vec![class(), with_settings()]], &config);
         assert!(outcome.translation.keeps("n/g"), "nobody knows them any more");
         assert!(rejected(&outcome).contains("there is no EnvoyProxy n/p"));
+    }
+
+    #[test]
+    fn parameters_of_a_class_with_the_same_name_elsewhere_are_others() {
+        let named = json!({"group": EnvoyProxy::GROUP, "kind": "EnvoyProxy", "name": "p", "namespace": "system"});
+        let class = json!({"metadata": {"name": "x"}, "spec": {"controllerName": "x", "parametersRef": named}});
+        let class = serde_json::from_value::<GatewayClass>(class).unwrap().into();
+        let resources = [class, with_settings()].into_iter().collect();
+        assert!(is_named_by_a_gateway(&resources, &ObjectKey::new("n", "p")));
     }
 }

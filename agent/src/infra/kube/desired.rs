@@ -86,15 +86,11 @@ fn finish(objects: Vec<InfraObject>, owner: &Value, fleet: &Fleet) -> Wanted {
                  gateway.envoyproxy.io/owning-… labels out of the EnvoyProxy and of spec.infrastructure of the Gateway"
             )));
         }
-        let asked = (id.kind == InfraKind::Deployment).then(|| replicas::asked(&object.content));
+        if id.kind == InfraKind::Deployment {
+            replicas::annotate(&mut object.content);
+        }
         if let Some(metadata) = object.content.get_mut("metadata").and_then(Value::as_object_mut) {
             metadata.insert("ownerReferences".to_owned(), json!([owner]));
-            if let Some(asked) = asked {
-                let annotations = metadata.entry("annotations").or_insert_with(|| json!({}));
-                if let Some(annotations) = annotations.as_object_mut() {
-                    annotations.insert(replicas::ASKED.to_owned(), Value::String(asked));
-                }
-            }
         }
         let hash = xxh3_64(object.content.to_string().as_bytes());
         rendered.push(Rendered { id, content: Arc::new(object.content), hash });

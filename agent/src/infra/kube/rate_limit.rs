@@ -89,13 +89,11 @@ async fn apply(client: &Client, object: &InfraObject, owner: Option<&Value>) -> 
     let id = Id::of(object);
     let api = api(client, &id);
     let mut content = object.content.clone();
-    if let Some(metadata) = content.get_mut("metadata").and_then(Value::as_object_mut) {
-        if let Some(owner) = owner {
-            metadata.insert("ownerReferences".to_owned(), json!([owner]));
-        }
-        if id.kind == InfraKind::Deployment {
-            metadata.insert("annotations".to_owned(), json!({replicas::ASKED: replicas::asked(&object.content)}));
-        }
+    if let (Some(Value::Object(metadata)), Some(owner)) = (content.get_mut("metadata"), owner) {
+        metadata.insert("ownerReferences".to_owned(), json!([owner]));
+    }
+    if id.kind == InfraKind::Deployment {
+        replicas::annotate(&mut content);
     }
     let mut content = content.into();
     if id.kind == InfraKind::Deployment {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 use kube::core::DynamicObject;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::existing::FIELD_MANAGER;
 
@@ -19,8 +19,17 @@ const POINTER: &str = "/spec/replicas";
 const OPEN: &str = "autoscaled";
 
 /// The annotation's value for a rendered Deployment.
-pub(super) fn asked(content: &Value) -> String {
+fn asked(content: &Value) -> String {
     content.pointer(POINTER).map_or_else(|| OPEN.to_owned(), ToString::to_string)
+}
+
+/// Records the replica count of a rendered Deployment among its annotations.
+pub(super) fn annotate(content: &mut Value) {
+    let asked = asked(content);
+    let Some(metadata) = content.get_mut("metadata").and_then(Value::as_object_mut) else { return };
+    if let Value::Object(annotations) = metadata.entry("annotations").or_insert_with(|| Value::Object(Map::new())) {
+        annotations.insert(ASKED.to_owned(), asked.into());
+    }
 }
 
 /// The object to apply to an existing Deployment: `content`, but with the live replica count if it was scaled
@@ -105,5 +114,12 @@ mod tests {
         assert_eq!(applied(2, &deployment(12, None, theirs())), Some(12), "taken over from an Envoy Gateway");
         assert_eq!(applied(3, &deployment(2, None, json!([manager(FIELD_MANAGER, "Apply")]))), Some(3));
         assert_eq!((asked(&json!({"spec": {"replicas": 2}})), asked(&json!({}))), ("2".to_owned(), OPEN.to_owned()));
+    }
+
+    #[test]
+    fn other_annotations_stay() {
+        let mut content = json!({"metadata": {"annotations": {"team": "edge"}}, "spec": {"replicas": 2}});
+        annotate(&mut content);
+        assert_eq!(content["metadata"]["annotations"], json!({"team": "edge", ASKED: "2"}));
     }
 }

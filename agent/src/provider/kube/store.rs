@@ -20,6 +20,9 @@ use super::source::Source;
 use super::status_cache::StatusCache;
 use crate::provider::{Identity, Loaded};
 
+/// Stands for a kind where the agent itself needs a Secret. No object has this kind, so no deletion ends the need.
+const AGENT: &str = "the agent";
+
 /// The origin of the objects, as named in messages.
 const CLUSTER: &str = "the cluster";
 
@@ -108,7 +111,7 @@ impl Store {
         let mut secrets = Secrets::default();
         for name in [OIDC_HMAC_SECRET, PROXY_SECRET] {
             let key = ObjectKey::new(controller_namespace, name);
-            secrets.refer((Secret::KIND, key.clone()), BTreeSet::from([key]));
+            secrets.refer((AGENT, key.clone()), BTreeSet::from([key]));
         }
         Self {
             resources: Resources::default(),
@@ -130,7 +133,7 @@ impl Store {
     /// Requests these Secrets even though no object refers to them.
     pub(super) fn also_needs(&mut self, secrets: BTreeSet<ObjectKey>) {
         for key in secrets {
-            self.secrets.refer((Secret::KIND, key.clone()), BTreeSet::from([key]));
+            self.secrets.refer((AGENT, key.clone()), BTreeSet::from([key]));
         }
     }
 

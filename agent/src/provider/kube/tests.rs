@@ -309,6 +309,18 @@ fn a_secret_is_there_once_it_is_read_and_what_was_read_of_its_predecessor_says_n
 }
 
 #[test]
+fn a_secret_that_the_agent_needs_is_read_again_when_it_is_made_anew() {
+    let (mut store, _) = store(&["Secret"]);
+    store.also_needs([ObjectKey::new("shop", "a")].into());
+    list(&mut store, "Secret", vec![secret("a", "1")]);
+    assert_eq!(to_read(&mut store), ["a 1"]);
+    store.apply(content("a", "1", "1", "old"));
+    store.apply(deleted("Secret", "shop", "a"));
+    store.apply(changed("Secret", secret("a", "2")));
+    assert_eq!(to_read(&mut store), ["a 2"]);
+}
+
+#[test]
 fn fleets_that_go_on_with_a_deleted_envoy_proxy_keep_its_certificate() {
     let (mut store, _) = store(&["Secret", "EnvoyProxy"]);
     let proxy = json!({
