@@ -140,7 +140,11 @@ fn update_snapshot(
             fleet.extensions.draft = Some(draft);
             fleet.finish(options, answers);
         }
-        Err(faults) => fleet.snapshot.held_back = Some(HeldBack { faults }),
+        Err(faults) => {
+            // Finishing the old draft again would clear `held_back`.
+            fleet.extensions.draft = None;
+            fleet.snapshot.held_back = Some(HeldBack { faults });
+        }
     }
 }
 
@@ -242,5 +246,17 @@ mod tests {
         let last = run(&resources(&["a.com", "b.com", "c.com"], &answers), &config, &mut cache);
         assert_eq!(served(&last), ([true, true, true], 0));
         assert_eq!(last.snapshots["n/g"].questions.len(), 3);
+    }
+
+    #[test]
+    fn a_fleet_stays_held_back_when_extension_servers_answer() {
+        let hooks = json!({"xdsTranslator": {"post": ["VirtualHost"]}});
+        let file: EnvoyGateway = serde_json::from_value(json!({"extensionManager": {"hooks": hooks}})).unwrap();
+        let (options, mut cache, key) = (xds::Options::from(&Config::new(&file)), Cache::default(), Arc::from("n/g"));
+        let nameless = Arc::new(serde_json::from_value(json!({"http": [{"port": 80}]})).unwrap());
+        for ir in [&Arc::default(), &nameless, &nameless] {
+            update_snapshot(&key, ir, &options, &Arc::default(), &mut cache);
+        }
+        assert!(cache.fleets[&key].snapshot.held_back.is_some());
     }
 }

@@ -533,3 +533,14 @@ fn backends_with_clusters_of_their_own_are_found_in_the_snapshot() {
         assert_eq!(exit, Exit::Fine, "{endpoint}: {out}{err}");
     }
 }
+
+#[test]
+fn manifests_from_a_pipe_come_out_once_however_many_fixes_there_are() {
+    let words = ["explain", "httproute/checkout", "httproute/second", "-n", "shop", "--fix=apply"];
+    let route = GOOD.split("---\n").find(|document| document.contains("kind: HTTPRoute")).unwrap();
+    let good = format!("{GOOD}---\n{}", route.replace("checkout", "second").replace("/cart", "/second"));
+    for manifests in [good.clone(), good.replace("sectionName: http", "sectionName: htp")] {
+        let (exit, fixed, err) = run(&words, &manifests);
+        assert_eq!((exit, fixed), (Exit::Fine, good.clone()), "{err}");
+    }
+}

@@ -91,13 +91,15 @@ pub(super) fn in_files(reports: &[Report], mut files: Vec<SourceFile>, printer: 
             continue;
         };
         let Some(file) = files.get_mut(index) else { continue };
-        match &file.path {
-            None => printer.data(&text)?,
-            Some(path) => std::fs::write(path, &text)
-                .map_err(|error| Failure::new(Exit::BadInput, format!("{} can't be written: {error}", file.name)))?,
+        if let Some(path) = &file.path {
+            std::fs::write(path, &text)
+                .map_err(|error| Failure::new(Exit::BadInput, format!("{} can't be written: {error}", file.name)))?;
         }
         printer.note(&format!("{}: {}", file.name, fix.text));
         file.text = text;
+    }
+    for piped in files.iter().filter(|file| file.path.is_none()) {
+        printer.data(&piped.text)?;
     }
     Ok(exit)
 }

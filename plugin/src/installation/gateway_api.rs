@@ -210,6 +210,7 @@ async fn fetch(url: &str) -> Result<String, Failure> {
         Failure::new(Exit::Undetermined, format!("{url} can't be fetched: {why}"))
             .hint("get it on a machine that can, and name the file: --gateway-api-crds=FILE")
     };
+    let is_absolute_path = |to: &Uri| to.host().is_none() && !to.path().starts_with("//");
     let asked = async {
         let mut at: Uri = url.parse().map_err(|_| failed("it is no URL".to_owned()))?;
         for _ in 0..REDIRECTIONS {
@@ -228,7 +229,12 @@ async fn fetch(url: &str) -> Result<String, Failure> {
                     let bytes = body.collect().await.map_err(|error| failed(error.to_string()))?.to_bytes();
                     return String::from_utf8(bytes.to_vec()).map_err(|_| failed("it is no text".to_owned()));
                 }
-                (status, Some(next)) if status.is_redirection() => at = next,
+                (status, Some(next)) if status.is_redirection() && next.scheme().is_some() => at = next,
+                (status, Some(next)) if status.is_redirection() && is_absolute_path(&next) => {
+                    let mut same_host = at.into_parts();
+                    same_host.path_and_query = next.into_parts().path_and_query;
+                    at = Uri::from_parts(same_host).map_err(|_| failed("it redirects to no URL".to_owned()))?;
+                }
                 (status, _) => return Err(failed(format!("the answer was {status}"))),
             }
         }

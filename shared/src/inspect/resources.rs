@@ -157,7 +157,7 @@ pub fn held(
             let Some(state) = one.state else { continue };
             let item = found.entry((had.name.clone(), state, one.version.clone())).or_insert(one);
             item.proxies.push(proxy.clone());
-            item.updated = item.updated.min(had.updated).or(had.updated);
+            item.updated = item.updated.into_iter().chain(had.updated).min();
         }
         for resource in table.of(kind).iter().filter(|resource| !seen.contains(&*resource.name)) {
             let key = (resource.name.to_string(), HeldState::Missing, resource.version_info());

@@ -242,7 +242,10 @@ fn arrange(merged: &mut Vec<Value>, before: &[Value], patch: &[Value], same: imp
 fn fresh(value: &Value) -> Value {
     match value {
         Value::Object(fields) => Value::Object(plain(fields).collect()),
-        Value::Array(items) => Value::Array(items.iter().map(fresh).collect()),
+        Value::Array(items) => {
+            let stays = |item: &&Value| item.get(DIRECTIVE).is_none_or(|directive| directive == "merge");
+            Value::Array(items.iter().filter(stays).map(fresh).collect())
+        }
         other => other.clone(),
     }
 }
@@ -331,5 +334,12 @@ mod tests {
         let object = json!({ "spec": { "selector": { "matchLabels": { "a": "b" } } } });
         let patch = json!({ "spec": { "selector": { "matchLabels": { "c": "d" } } } });
         assert_eq!(merged(object, patch.clone(), &DISRUPTION_BUDGET), Ok(patch));
+    }
+
+    #[test]
+    fn directives_in_a_list_that_is_not_there_add_no_items() {
+        let items = json!([{"name": "gone", "$patch": "delete"}, {"$patch": "replace"}, {"name": "new"}]);
+        let pod = merged(json!({}), json!({"initContainers": items}), &POD);
+        assert_eq!(pod, Ok(json!({"initContainers": [{"name": "new"}]})));
     }
 }

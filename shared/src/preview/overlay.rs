@@ -87,8 +87,14 @@ fn filled(there: &Value, written: &Value) -> Value {
             }
             Value::Object(all)
         }
-        (Value::Array(there), Value::Array(written)) if there.len() == written.len() => {
-            there.iter().zip(written).map(|(there, written)| filled(there, written)).collect()
+        // A port of a Service keeps what the port of the same number and protocol had.
+        (Value::Array(there), Value::Array(written)) => {
+            let id = |item: &Value| {
+                let protocol = item.get("protocol").and_then(Value::as_str).unwrap_or("TCP");
+                Some((item.get("port")?.as_u64()?, protocol.to_owned()))
+            };
+            let before = |item: &Value| there.iter().find(|old| id(item).is_some() && id(old) == id(item));
+            written.iter().map(|item| before(item).map_or_else(|| item.clone(), |old| filled(old, item))).collect()
         }
         (there, Value::Null) => there.clone(),
         _ => written.clone(),
@@ -159,4 +165,16 @@ fn endpoint(service: &Service, key: &ObjectKey) -> Option<AnyObject> {
         "ports": ports.collect::<Vec<_>>(),
     });
     decode::object(ObjectKind::EndpointSlice, &slice).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ports_are_told_apart_by_their_numbers() {
+        let (plain, grpc) = (json!({"port": 80, "protocol": "TCP"}), json!({"port": 81, "appProtocol": "grpc"}));
+        let swapped = filled(&json!([plain, grpc]), &json!([{"port": 81}, {"port": 80}]));
+        assert_eq!(swapped, json!([grpc, plain]));
+    }
 }

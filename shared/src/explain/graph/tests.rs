@@ -159,3 +159,14 @@ fn what_people_write_stays_text_in_a_picture() {
         assert!(picture.contains("PathPrefix /&lt;b&gt;&quot;&amp;") && !picture.contains("<b>"), "{picture}");
     }
 }
+
+#[test]
+fn a_route_that_another_controller_serves_too_is_ours() {
+    let other = "---\napiVersion: gateway.networking.k8s.io/v1\nkind: GatewayClass\nmetadata: {name: other}\n\
+                 spec: {controllerName: example.com/other}\n\
+                 ---\napiVersion: gateway.networking.k8s.io/v1\nkind: Gateway\nmetadata: {name: old, namespace: shop}\n\
+                 spec: {gatewayClassName: other, listeners: [{name: http, port: 80, protocol: HTTP}]}\n";
+    let on_both = route("checkout", &to("/", "cart")).replace("parentRefs: [", "parentRefs: [{name: old}, ");
+    let states = states(&everything(&[other.to_owned(), on_both]));
+    assert!(states.contains(&"HTTPRoute/shop/checkout valid".to_owned()), "{states:?}");
+}

@@ -90,9 +90,9 @@ fn check(bundle: &str) -> Result<(), String> {
     if blocks.is_empty() {
         return Err("it holds no certificate in PEM form".to_owned());
     }
-    blocks
-        .iter()
-        .try_for_each(|block| check_member(block.contents(), None).map(drop).map_err(|refusal| refusal.message))
+    blocks.iter().try_for_each(|block| {
+        check_member("a CA certificate", block.contents(), None).map(drop).map_err(|refusal| refusal.message)
+    })
 }
 
 fn whole(reason: &'static str, message: &str) -> Diagnostic {

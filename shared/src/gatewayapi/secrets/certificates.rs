@@ -78,7 +78,7 @@ pub(in crate::gatewayapi) fn serving(
     };
     let mut holds_until: Option<i64> = None;
     for block in &chain {
-        let expires = check_member(block.contents(), now)?;
+        let expires = check_member(CERTIFICATE, block.contents(), now)?;
         holds_until = Some(holds_until.map_or(expires, |until| until.min(expires)));
     }
     let (_, leaf) = X509Certificate::from_der(leaf_block.contents())
@@ -134,11 +134,12 @@ fn check_key(key: &SubjectPublicKeyInfo<'_>) -> Result<(), String> {
 }
 
 /// Checks that one PEM block of a chain holds certificates that are valid now. Returns the earliest expiry.
-pub(super) fn check_member(mut der: &[u8], now: Option<Timestamp>) -> Result<i64, Refused> {
+/// Messages call the block `what`.
+pub(super) fn check_member(what: &str, mut der: &[u8], now: Option<Timestamp>) -> Result<i64, Refused> {
     let mut first_expiry = i64::MAX;
     loop {
         let (rest, certificate) =
-            X509Certificate::from_der(der).map_err(|error| format!("{CERTIFICATE} can't be read: {error}"))?;
+            X509Certificate::from_der(der).map_err(|error| format!("{what} can't be read: {error}"))?;
         let validity = certificate.validity();
         let (from, until) = (validity.not_before.timestamp(), validity.not_after.timestamp());
         let subject = || common_name(&certificate).unwrap_or_else(|| certificate.subject().to_string());

@@ -117,7 +117,7 @@ pub(in crate::gatewayapi) fn add_authorities(
     let mut refused = None;
     let mut usable = 0;
     for block in &blocks {
-        match check_member(block.contents(), view.now()) {
+        match check_member("a CA certificate", block.contents(), view.now()) {
             Ok(expires) => {
                 usable += 1;
                 view.note_until(expires);

@@ -116,8 +116,7 @@ fn traces(asked: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<(&'static str, 
     if provider.url.is_empty() {
         return Vec::new();
     }
-    let url =
-        if provider.url.starts_with("http://") { provider.url.clone() } else { format!("http://{}", provider.url) };
+    let url = if provider.url.contains("://") { provider.url.clone() } else { format!("http://{}", provider.url) };
     let share = f64::from(sampling_rate.unwrap_or(100)) / 100.0;
     vec![
         ("TRACING_ENABLED", "true".to_owned()),

@@ -56,6 +56,8 @@ pub(super) struct Backends {
     without_endpoints: bool,
     /// How many references there are, those with weight 0 included.
     refs: usize,
+    /// The index of the first reference to a dynamic resolver that takes traffic.
+    resolver: Option<usize>,
     /// The custom backends, whose clusters an extension server builds.
     pub(super) extension_refs: Vec<UnstructuredRef>,
 }
@@ -80,6 +82,7 @@ pub(super) fn backends(
         broken: false,
         without_endpoints: false,
         refs: refs.len(),
+        resolver: None,
         extension_refs: Vec::new(),
     };
     let wants_names = scope.envoy_proxy().is_some_and(|proxy| proxy.telemetry.is_some());
@@ -98,6 +101,9 @@ pub(super) fn backends(
         }
         if setting.weight == Some(0) {
             continue;
+        }
+        if setting.is_dynamic_resolver {
+            backends.resolver.get_or_insert(index);
         }
         if setting.is_custom_backend {
             let namespace = target.namespace.unwrap_or(&scope.route.namespace);
@@ -122,8 +128,7 @@ impl Backends {
         if self.weights.valid == 0 {
             return Verdict::Answer(if self.without_endpoints && !self.broken { 503 } else { 500 });
         }
-        let resolver = self.settings.iter().position(|setting| setting.is_dynamic_resolver);
-        let Some(resolver) = resolver else { return Verdict::Forward };
+        let Some(resolver) = self.resolver else { return Verdict::Forward };
         let host_from_path = filters
             .url_rewrite
             .as_ref()

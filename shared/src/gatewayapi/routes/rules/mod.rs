@@ -293,6 +293,11 @@ kind: Service
 metadata: {name: far, namespace: other}
 spec: {ports: [{name: http, port: 80}]}
 ---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: Backend
+metadata: {name: any, namespace: shop}
+spec: {type: DynamicResolver}
+---
 ";
 
     /// What a route with these rules (YAML) becomes beside [`BACKENDS`].
@@ -304,7 +309,7 @@ spec: {ports: [{name: http, port: 80}]}
         assert_eq!(decoded.errors, []);
         let objects: Vec<AnyObject> = decoded.objects.into_iter().map(|found| found.object).collect();
         let resources: Resources = objects.into_iter().collect();
-        let (attachments, config) = (Attachments::default(), Config::default());
+        let (attachments, config) = (Attachments::default(), Config { backend_enabled: true, ..Config::default() });
         let view = View::new(&resources, &attachments, &config);
         let route = Arc::clone(resources.http_routes().get(&ObjectKey::new("shop", "cart")).unwrap());
         let routing = Routing::default();
@@ -349,6 +354,11 @@ spec: {ports: [{name: http, port: 80}]}
             ),
             ("{name: x, kind: Pod}", Some(500), "InvalidKind spec.rules[0].backendRefs[0].kind"),
             ("{name: x, group: apps, kind: Service}", Some(500), "InvalidKind spec.rules[0].backendRefs[0].group"),
+            (
+                "{name: good, port: 80, weight: 0}, {name: any, kind: Backend, group: gateway.envoyproxy.io}",
+                Some(500),
+                "InvalidBackendRef spec.rules[0].backendRefs[1]",
+            ),
             ("{name: empty, port: 80}", Some(503), "EndpointsNotFound spec.rules[0].backendRefs[0].name"),
             (
                 "{name: good, port: 80}, {name: empty, port: 80}",
