@@ -48,11 +48,11 @@ pub struct Browser {
 }
 
 impl Browser {
-    /// Starts it.
+    /// Starts it, with these `flags` beside the usual ones.
     ///
     /// # Panics
     /// When it can't be started.
-    pub fn start(program: &std::path::Path) -> Self {
+    pub fn start(program: &std::path::Path, flags: &[String]) -> Self {
         let profile = tempfile::tempdir().expect("a folder for its profile");
         // It talks on the descriptors 3 and 4, which are our pipes.
         let mut command = Command::new("sh");
@@ -60,6 +60,7 @@ impl Browser {
         command.args(["--headless", "--remote-debugging-pipe", "--disable-gpu", "--hide-scrollbars", "--no-first-run"]);
         command.args(["--disable-background-networking", "--disable-component-update", "--disable-sync"]);
         command.arg(format!("--user-data-dir={}", profile.path().display()));
+        command.args(flags);
         // It refuses to run as root in a sandbox.
         if rustix::process::geteuid().is_root() {
             command.arg("--no-sandbox");

@@ -131,7 +131,7 @@ async fn everybody_can_use_the_pages() {
     let (host, port) = shop(&envoy, &backend).await;
     let (own, path) = dashboard(&host.api());
     let address = format!("http://127.0.0.1:{own}{path}");
-    let mut browser = Browser::start(&browser);
+    let mut browser = Browser::start(&browser, &[]);
     for page in ["", CHECKOUT, "picture", "proxies", "traffic", "trace", "finding?code=EGX-1103"] {
         browser.go(&format!("{address}{page}"));
         look(&mut browser, page);

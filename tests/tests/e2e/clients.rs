@@ -1,12 +1,17 @@
 //! ClientTrafficPolicies: Envoy takes every field, and does what it says where a client can see it.
 
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use gateway_shared::xds::table::ResourceType;
-use gateway_tests::certificates::Authority;
+use gateway_tests::browser::{self, Browser};
+use gateway_tests::certificates::{Authority, Pair, secret};
 use gateway_tests::client::{Answer, Connection, get, loopback, raw};
 use gateway_tests::envoy::free_port;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::policies::{CLIENT_TRAFFIC_SPECS, referred_to};
 use gateway_tests::wait;
+use rcgen::{KeyPair, PublicKeyData as _};
+use ring::digest::{SHA256, digest};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::rustls::version::{TLS12, TLS13};
@@ -46,7 +51,10 @@ spec:
         "  rules:
   - filters:
     - type: RequestHeaderModifier
-      requestHeaderModifier: {set: [{name: x-client, value: '%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%'}]}
+      requestHeaderModifier:
+        set:
+        - {name: x-client, value: '%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%'}
+        - {name: x-protocol, value: '%PROTOCOL%'}
     backendRefs: [{name: cart, port: 80}]",
     );
     let all = policies.iter().map(String::as_str).chain([route.as_str()]).chain(documents.iter().copied());
@@ -166,6 +174,56 @@ headers: {{xForwardedClientCert: {{mode: SanitizeSet, certDetailsToAdd: [DNS]}}}
         assert!(port == unknown || answer.is_err(), "{why}: {answer:?}");
     }
     assert_eq!(serving.rejections(), [] as [&str; 0]);
+}
+
+/// The SHA-256 hash of the pair's public key (SPKI), in base64.
+fn key_hash(pair: &Pair) -> String {
+    let key = KeyPair::from_pem(&pair.key).expect("a key");
+    BASE64_STANDARD.encode(digest(&SHA256, &key.subject_public_key_info()))
+}
+
+#[tokio::test]
+async fn only_pinned_clients_are_let_in() {
+    let authority = Authority::new();
+    let (ann, bob) = (authority.certificate("ann.example.com"), authority.certificate("bob.example.com"));
+    let hash = digest(&SHA256, pem::parse(&ann.certificate).unwrap().contents());
+    let hash: String = hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+    let pinned = |pin| format!("tls: {{clientValidation: {{caCertificateRefs: [{{name: authority}}], {pin}}}}}");
+    let specs = [format!("spkiHashes: ['{}']", key_hash(&ann)), format!("certificateHashes: ['{hash}']")].map(pinned);
+    let objects = referred_to(&authority, &[]);
+    let Some((_serving, ports)) = serving(HTTPS, specs.each_ref().map(String::as_str), &[&objects]).await else {
+        return;
+    };
+    let (ask, ann, bob) = (get(URL), authority.client_showing(&ann), authority.client_showing(&bob));
+    for port in ports {
+        wait::until("the pinned client", async || good(ask.over_tls(port, ann.clone()).await)).await;
+        assert!(ask.over_tls(port, bob.clone()).await.is_err(), "a certificate of the same CA isn't enough");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_browser_is_served_over_http_3() {
+    let Some(program) = browser::binary() else { return };
+    let authority = Authority::new();
+    let pair = authority.certificate("shop.example.com");
+    let Some((_serving, [port])) = serving(HTTPS, ["http3: {}"], &[&secret("infra", "shop", &pair)]).await else {
+        return;
+    };
+    wait::until("the listener", async || good(get(URL).over_tls(port, authority.client_config()).await)).await;
+    let flags = [
+        format!("--origin-to-force-quic-on=shop.example.com:{port}"),
+        format!("--ignore-certificate-errors-spki-list={}", key_hash(&pair)),
+        "--host-resolver-rules=MAP shop.example.com 127.0.0.1, MAP * ~NOTFOUND".to_owned(),
+        "--no-proxy-server".to_owned(),
+    ];
+    let mut browser = Browser::start(&program, &flags);
+    // The QUIC listener may warm after the TCP one.
+    wait::until("an answer over QUIC", async || {
+        browser.go(&format!("https://shop.example.com:{port}/"));
+        let page = browser.value("document.body.innerText").to_string();
+        if page.contains("HTTP/3") { Ok(()) } else { Err(page) }
+    })
+    .await;
 }
 
 #[tokio::test]
