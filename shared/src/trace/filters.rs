@@ -32,6 +32,7 @@ use super::matching::header_miss;
 use super::report::Treatment;
 use super::request::Request;
 use super::text::fits;
+use crate::xds::http_filter_effects;
 
 /// The result of running the filter chain.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -92,35 +93,23 @@ enum Kind {
     Always(fn(&FilterContext<'_>) -> Vec<Effect>),
     /// Evaluated from its config, if the route has per-filter config for it.
     PerRoute(fn(&FilterContext<'_>) -> Vec<Effect>),
-    /// Reported with this text and an unknown outcome, if the route has per-filter config for it.
-    Unknown(&'static str),
     /// Not reported.
     Silent,
 }
 
-/// Every filter that we configure, by the start of its name.
+/// The kinds whose effect is read from their config. For the others, their own description is all there is to say.
 const KINDS: &[(&str, Kind)] = &[
-    ("custom_response", Kind::Unknown("replaces the answer where its status is one of those in `responseOverride`")),
     ("health_check", Kind::Always(health_check)),
     ("fault", Kind::PerRoute(fault)),
     ("cors", Kind::PerRoute(cors)),
-    ("csrf", Kind::Unknown("answers 403 to a change that another site's page asks for")),
     ("header_mutation", Kind::Always(header_mutation)),
-    ("ext_authz", Kind::Unknown("asks an external authorizer, which may refuse it")),
     ("api_key_auth", Kind::PerRoute(api_key)),
     ("basic_auth", Kind::PerRoute(password)),
-    ("oauth2", Kind::Unknown("sends clients that aren't logged in to the identity provider")),
     ("jwt_authn", Kind::PerRoute(token)),
     ("stateful_session", Kind::PerRoute(|_| vec![Effect::sure("sends a client to the endpoint it had before")])),
     ("buffer", Kind::PerRoute(buffer)),
-    ("lua", Kind::Unknown("runs a script, which may change or answer it")),
-    ("ext_proc", Kind::Unknown("shows it to an external processor, which may change or answer it")),
-    ("wasm", Kind::Unknown("runs a Wasm module, which may change or answer it")),
-    ("dynamic_modules", Kind::Unknown("runs a module, which may change or answer it")),
     ("geoip", Kind::Silent),
-    ("rbac", Kind::Unknown("lets only some clients through, and answers others with 403")),
     ("local_ratelimit", Kind::PerRoute(local_limit)),
-    ("ratelimit", Kind::Unknown("asks the rate limit service, and answers 429 beyond the limit")),
     ("bandwidth_limit", Kind::PerRoute(bandwidth)),
     ("grpc_web", Kind::Silent),
     ("grpc_stats", Kind::Silent),
@@ -160,10 +149,12 @@ fn effects(context: &FilterContext<'_>) -> Vec<Effect> {
     match KINDS.iter().find(|(known, _)| *known == kind).map(|(_, kind)| kind) {
         Some(Kind::Always(read)) => read(context),
         Some(Kind::PerRoute(read)) if context.of_route.is_some() => read(context),
-        Some(Kind::Unknown(does)) if context.of_route.is_some() => vec![Effect::unsure(*does)],
-        Some(Kind::PerRoute(_) | Kind::Unknown(_) | Kind::Silent) => Vec::new(),
-        // A custom filter, added by a patch.
-        None => vec![Effect::unsure("is a filter that this agent doesn't know")],
+        Some(Kind::PerRoute(_) | Kind::Silent) => Vec::new(),
+        None => match http_filter_effects().find(|(known, _)| *known == kind) {
+            Some((_, does)) => context.of_route.map(|_| Effect::unsure(does)).into_iter().collect(),
+            // A custom filter, added by a patch.
+            None => vec![Effect::unsure("is a filter that this agent doesn't know")],
+        },
     }
 }
 
@@ -345,12 +336,9 @@ mod tests {
 
     #[test]
     fn every_filter_of_ours_is_known() {
-        let source = include_str!("../xds/http_filters/mod.rs");
-        let names = source.split("name: \"envoy.filters.http.").skip(1).filter_map(|rest| rest.split('"').next());
-        let names: Vec<&str> = names.collect();
-        assert!(names.len() > 20);
-        for name in names {
-            assert!(KINDS.iter().any(|(known, _)| *known == name), "{name}");
+        assert!(http_filter_effects().count() > 20);
+        for (name, does) in http_filter_effects() {
+            assert_eq!(KINDS.iter().any(|(known, _)| *known == name), does.is_empty(), "{name}");
         }
     }
 

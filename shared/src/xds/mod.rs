@@ -20,6 +20,7 @@ mod tls;
 mod translate;
 
 pub use extension_hooks::{FAILED_CLOSED, FAILED_OPEN, HookResults, ValidationCache, objects_in, unfit};
+pub(crate) use http_filters::http_filter_effects;
 pub use options::Options;
 pub use problem::Problem;
 pub(crate) use route::misdirected::is_misdirected_host;

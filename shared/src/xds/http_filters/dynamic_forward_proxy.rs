@@ -35,7 +35,11 @@ const LOOPBACK: [&str; 7] = [
 
 static FOR_AUTHORITY: LazyLock<Any> = LazyLock::new(|| pack(&deny_loopback(":authority")));
 
-pub(super) const KIND: Kind = Kind { route, ..Kind::new(NAME, chain) };
+pub(super) const KIND: Kind = Kind {
+    route,
+    does: "answers 403 if the host to resolve is the proxy's own loopback address",
+    ..Kind::new(NAME, chain)
+};
 
 /// The RBAC filter has no rules of its own, so only per-route rules deny requests.
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {

@@ -27,12 +27,14 @@ pub(in crate::xds) struct Kind {
     pub(super) fault: fn(&HttpRoute, &HttpListener) -> Result<(), Invalid>,
     /// Whether a policy can list several. Their names then end with their index, which is the order they run in.
     pub(super) numbered: bool,
+    /// What it does with a request, as `trace` prints it. Empty if `trace` works that out from the config.
+    pub(super) does: &'static str,
 }
 
 impl Kind {
     /// A kind without per-route config.
     pub(in crate::xds) const fn new(name: &'static str, chain: Chain) -> Self {
-        Self { name, chain, route: |_, _, _| {}, fault: |_, _| Ok(()), numbered: false }
+        Self { name, chain, route: |_, _, _| {}, fault: |_, _| Ok(()), numbered: false, does: "" }
     }
 }
 

@@ -88,6 +88,11 @@ const ORDER: &[Kind] = &[
     router::KIND,
 ];
 
+/// The short name of every kind, such as `cors`, with what it does with a request.
+pub(crate) fn http_filter_effects() -> impl Iterator<Item = (&'static str, &'static str)> {
+    ORDER.iter().map(|kind| (kind.name.trim_start_matches("envoy.filters.http."), kind.does))
+}
+
 fn place(name: &str) -> Option<u32> {
     name.rsplit('/').next()?.parse().ok()
 }

@@ -44,7 +44,12 @@ use crate::xds::route::headers::added_headers;
 /// The default status of a redirect.
 const FOUND: u32 = 302;
 
-pub(super) const KIND: Kind = Kind { route, fault, ..Kind::new("envoy.filters.http.custom_response", chain) };
+pub(super) const KIND: Kind = Kind {
+    route,
+    fault,
+    does: "replaces the answer where its status is one of those in `responseOverride`",
+    ..Kind::new("envoy.filters.http.custom_response", chain)
+};
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let all = kind::first_by_name(chained.routes.iter().filter_map(|route| overridden(route)), |one| &one.name);

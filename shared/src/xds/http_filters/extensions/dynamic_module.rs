@@ -16,8 +16,13 @@ use crate::xds::message::pb::route::Route;
 use crate::xds::message::values::json_text;
 use crate::xds::problem::Invalid;
 
-pub(in crate::xds) const KIND: Kind =
-    Kind { route, fault, numbered: true, ..Kind::new("envoy.filters.http.dynamic_modules", chain) };
+pub(in crate::xds) const KIND: Kind = Kind {
+    route,
+    fault,
+    numbered: true,
+    does: "runs a module, which may change or answer it",
+    ..Kind::new("envoy.filters.http.dynamic_modules", chain)
+};
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let all = kind::first_by_name(chained.routes.iter().flat_map(|route| modules(route)), |one| &one.name);

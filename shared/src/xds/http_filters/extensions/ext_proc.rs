@@ -22,8 +22,13 @@ use crate::xds::problem::Invalid;
 /// The timeout of the whole gRPC stream for one request.
 const TIMEOUT_SECONDS: i64 = 10;
 
-pub(in crate::xds) const KIND: Kind =
-    Kind { route, fault, numbered: true, ..Kind::new("envoy.filters.http.ext_proc", chain) };
+pub(in crate::xds) const KIND: Kind = Kind {
+    route,
+    fault,
+    numbered: true,
+    does: "shows it to an external processor, which may change or answer it",
+    ..Kind::new("envoy.filters.http.ext_proc", chain)
+};
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let all = kind::first_by_name(chained.routes.iter().flat_map(|route| processors(route)), |one| &one.name);

@@ -14,8 +14,13 @@ use crate::xds::message::pb::route::Route;
 use crate::xds::message::values::json_object;
 use crate::xds::problem::Invalid;
 
-pub(in crate::xds) const KIND: Kind =
-    Kind { route, fault, numbered: true, ..Kind::new("envoy.filters.http.lua", chain) };
+pub(in crate::xds) const KIND: Kind = Kind {
+    route,
+    fault,
+    numbered: true,
+    does: "runs a script, which may change or answer it",
+    ..Kind::new("envoy.filters.http.lua", chain)
+};
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let all = kind::first_by_name(chained.routes.iter().flat_map(|route| scripts(route)), |one| &one.name);

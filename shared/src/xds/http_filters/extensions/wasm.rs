@@ -24,8 +24,13 @@ const FETCH_RETRIES: u32 = 10;
 const FIRST_WAIT: Duration = Duration::from_secs(1);
 const LONGEST_WAIT: Duration = Duration::from_secs(30);
 
-pub(in crate::xds) const KIND: Kind =
-    Kind { route, fault, numbered: true, ..Kind::new("envoy.filters.http.wasm", chain) };
+pub(in crate::xds) const KIND: Kind = Kind {
+    route,
+    fault,
+    numbered: true,
+    does: "runs a Wasm module, which may change or answer it",
+    ..Kind::new("envoy.filters.http.wasm", chain)
+};
 
 fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let all = kind::first_by_name(chained.routes.iter().flat_map(|route| modules(route)), |one| &one.name);

@@ -28,7 +28,8 @@ const NAME: &str = "envoy.filters.http.ratelimit";
 /// The cluster of the rate limit service.
 pub(crate) const CLUSTER: &str = "ratelimit_cluster";
 
-pub(in crate::xds) const KIND: Kind = Kind { route, ..Kind::new(NAME, chain) };
+pub(in crate::xds) const KIND: Kind =
+    Kind { route, does: "asks the rate limit service, and answers 429 beyond the limit", ..Kind::new(NAME, chain) };
 
 fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let mut limits = chained.routes.iter().filter_map(|route| limit(route)).peekable();

@@ -17,7 +17,8 @@ use crate::xds::problem::Invalid;
 
 const NAME: &str = "envoy.filters.http.csrf";
 
-pub(in crate::xds) const KIND: Kind = Kind { route, ..Kind::new(NAME, chain) };
+pub(in crate::xds) const KIND: Kind =
+    Kind { route, does: "answers 403 to a change that another site's page asks for", ..Kind::new(NAME, chain) };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let wanted = chained.routes.iter().any(|route| rules(route).is_some());

@@ -21,7 +21,12 @@ use crate::xds::message::string_match::exact;
 use crate::xds::message::values::duration;
 use crate::xds::problem::Invalid;
 
-pub(in crate::xds) const KIND: Kind = Kind { route, fault, ..Kind::new("envoy.filters.http.ext_authz", chain) };
+pub(in crate::xds) const KIND: Kind = Kind {
+    route,
+    fault,
+    does: "asks an external authorizer, which may refuse it",
+    ..Kind::new("envoy.filters.http.ext_authz", chain)
+};
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let services = kind::first_by_name(chained.routes.iter().filter_map(|route| decider(route)), |auth| &auth.name);

@@ -31,7 +31,12 @@ use crate::xds::tls::secrets::{oidc_client_secret_name, oidc_hmac_secret_name};
 
 const NAME: &str = "envoy.filters.http.oauth2";
 
-pub(in crate::xds) const KIND: Kind = Kind { route, fault, ..Kind::new(NAME, chain) };
+pub(in crate::xds) const KIND: Kind = Kind {
+    route,
+    fault,
+    does: "sends clients that aren't logged in to the identity provider",
+    ..Kind::new(NAME, chain)
+};
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let wanted = chained.routes.iter().any(|route| login(route).is_some());
