@@ -257,7 +257,7 @@ impl Resources {
 
     /// The EndpointSlices of a Service or ServiceImport, from the oldest to the youngest, then by name.
     pub fn slices_of(&self, owner: ServiceOwner, service: &ObjectKey) -> Vec<&Arc<EndpointSlice>> {
-        let first = SliceKey { owner, service: service.clone(), slice: Arc::from("") };
+        let first = SliceKey { owner, service: service.clone(), slice: Arc::default() };
         let mut slices: Vec<&Arc<EndpointSlice>> = self
             .slices_by_service
             .range(first..)

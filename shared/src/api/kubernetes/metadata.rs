@@ -181,7 +181,9 @@ pub struct ObjectKey {
 impl ObjectKey {
     /// The key of an object in a namespace.
     pub fn new(namespace: &str, name: &str) -> Self {
-        Self { namespace: namespace.into(), name: name.into() }
+        // The default is static. Every route looks up several keys with an empty part.
+        let shared = |text: &str| if text.is_empty() { Arc::default() } else { Arc::from(text) };
+        Self { namespace: shared(namespace), name: shared(name) }
     }
 
     /// The key of a cluster-scoped object.
