@@ -257,27 +257,17 @@ impl ParentDecision {
 
     /// The listeners the route is attached to, each with its hostnames and IR routes.
     pub fn attachments(&self) -> impl Iterator<Item = (&ListenerDecision, &[String], &[Arc<IrRoute>])> {
-        let listeners = match &self.outcome {
-            ParentOutcome::Ours { listeners, .. } => listeners.as_slice(),
-            _ => &[],
-        };
-        listeners.iter().filter_map(|decision| match &decision.outcome {
+        self.met().iter().filter_map(|decision| match &decision.outcome {
             ListenerOutcome::Attached { hostnames, routes, .. } => {
                 Some((decision, hostnames.as_slice(), routes.as_slice()))
             }
             _ => None,
         })
     }
-}
 
-impl ParentDecision {
     /// Its TCP and UDP IR routes, one for each ready listener.
     pub fn below_http(&self) -> impl Iterator<Item = (&ListenerDecision, &Layer4Route)> {
-        let listeners = match &self.outcome {
-            ParentOutcome::Ours { listeners, .. } => listeners.as_slice(),
-            _ => &[],
-        };
-        listeners.iter().filter_map(|decision| match &decision.outcome {
+        self.met().iter().filter_map(|decision| match &decision.outcome {
             ListenerOutcome::Attached { layer4: Some(route), listener_ready: true, .. } => Some((decision, route)),
             _ => None,
         })

@@ -13,7 +13,7 @@ use rustc_hash::FxHashSet;
 use super::overlaps::{OverlapKey, overlap_key};
 use super::precedence::Precedence;
 use crate::api::kubernetes::metadata::{ObjectKey, Timestamp};
-use crate::gatewayapi::decision::{Layer4Route, ListenerOutcome, ParentOutcome, RouteFragment, RouteKind};
+use crate::gatewayapi::decision::{Layer4Route, ListenerOutcome, RouteFragment, RouteKind};
 use crate::ir;
 use crate::ir::destination::BackendCluster;
 use crate::ir::listener::tcp::TcpRoute;
@@ -301,15 +301,7 @@ impl Piece<'_> {
 
 fn pieces(fragment: &RouteFragment) -> impl Iterator<Item = Piece<'_>> {
     fragment.parents.iter().flat_map(move |parent| {
-        let listeners = match &parent.outcome {
-            ParentOutcome::Ours { listeners, .. } => listeners.as_slice(),
-            ParentOutcome::ForeignKind
-            | ParentOutcome::UnattachedSet { .. }
-            | ParentOutcome::NoSuchGateway { .. }
-            | ParentOutcome::ForeignClass { .. }
-            | ParentOutcome::FailedGateway { .. } => &[],
-        };
-        listeners.iter().filter_map(move |decision| match &decision.outcome {
+        parent.met().iter().filter_map(move |decision| match &decision.outcome {
             ListenerOutcome::Attached { routes, layer4, hostnames: _, listener_ready: _ } => Some(Piece {
                 fragment,
                 parent: parent.index,

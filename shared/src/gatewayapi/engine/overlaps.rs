@@ -15,7 +15,7 @@ pub struct OverlapKey(u128);
 pub fn overlap_key(route: &HttpRoute) -> OverlapKey {
     let mut hash = Xxh3::new();
     text(&mut hash, &route.hostname);
-    if has_connect_upgrade(route) {
+    if route.traffic.as_ref().is_some_and(|traffic| traffic.has_connect_upgrade()) {
         hash.update(b"C");
     } else {
         path(&mut hash, route.path_match.as_ref());
@@ -24,11 +24,6 @@ pub fn overlap_key(route: &HttpRoute) -> OverlapKey {
     conditions(&mut hash, &route.query_param_matches, false);
     conditions(&mut hash, &route.cookie_matches, false);
     OverlapKey(hash.digest128())
-}
-
-fn has_connect_upgrade(route: &HttpRoute) -> bool {
-    let upgrades = route.traffic.as_ref().map(|traffic| traffic.http_upgrade.as_slice()).unwrap_or_default();
-    upgrades.iter().any(|upgrade| upgrade.r#type.eq_ignore_ascii_case("CONNECT"))
 }
 
 /// Hashes a string with a length prefix, so that its end is unambiguous.

@@ -49,10 +49,3 @@ pub struct HttpTimeout {
     /// How long a stream may be without activity.
     pub stream_idle_timeout: Option<Duration>,
 }
-
-impl Timeout {
-    /// The timeouts that are set on a cluster; the others belong to routes and filters.
-    pub fn cluster_only(&self) -> ClusterTimeout {
-        ClusterTimeout { tcp: self.tcp.clone(), http: self.http.as_ref().map(|http| http.cluster.clone()) }
-    }
-}

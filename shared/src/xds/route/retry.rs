@@ -18,8 +18,7 @@ const HOST_SELECTION_ATTEMPTS: i64 = 5;
 
 /// The route's own retry policy, or else that of its traffic policy.
 pub(in crate::xds) fn retry(source: &HttpRoute) -> Result<Option<RetryPolicy>, Invalid> {
-    let from_policy = || source.traffic.as_ref().and_then(|traffic| traffic.retry.as_deref());
-    source.retry.as_deref().or_else(from_policy).map(policy).transpose()
+    source.effective_retry().map(policy).transpose()
 }
 
 fn policy(source: &Retry) -> Result<RetryPolicy, Invalid> {

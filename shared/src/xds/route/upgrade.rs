@@ -7,9 +7,7 @@ use crate::xds::message::pb::route::route_action::upgrade_config::ConnectConfig;
 
 /// Whether the route is for CONNECT requests.
 pub(super) fn connects(traffic: Option<&TrafficFeatures>) -> bool {
-    traffic.is_some_and(|traffic| {
-        traffic.http_upgrade.iter().any(|upgrade| upgrade.r#type.eq_ignore_ascii_case("CONNECT"))
-    })
+    traffic.is_some_and(TrafficFeatures::has_connect_upgrade)
 }
 
 /// The upgrades a route allows: WebSocket unless told otherwise, none while requests are buffered whole (the buffer

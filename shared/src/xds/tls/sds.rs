@@ -24,7 +24,7 @@ pub(in crate::xds) fn secret_reference(name: &str, foreign: Option<&SdsConfig>) 
     };
     let service = GrpcService {
         target_specifier: Some(grpc_service::TargetSpecifier::EnvoyGrpc(grpc_service::EnvoyGrpc {
-            cluster_name: cluster_name(&url(foreign)),
+            cluster_name: cluster_name(&foreign.url()),
             ..grpc_service::EnvoyGrpc::default()
         })),
         ..GrpcService::default()
@@ -51,7 +51,7 @@ pub(in crate::xds) fn servers<'a>(
         .iter()
         .filter_map(|certificate| certificate.sds.as_ref())
         .chain(authority.and_then(|authority| authority.sds.as_ref()))
-        .map(url)
+        .map(SdsConfig::url)
         .filter(|url| !url.is_empty())
 }
 
@@ -78,11 +78,6 @@ pub(in crate::xds) fn server_cluster(url: &str) -> Result<Cluster, Invalid> {
         http2_protocol_options: Some(Http2ProtocolOptions::default()),
         ..Cluster::default()
     })
-}
-
-fn url(source: &SdsConfig) -> String {
-    let SdsConfig { secret_name: _, scheme, address } = source;
-    if scheme.is_empty() { address.clone() } else { format!("{scheme}://{address}") }
 }
 
 /// A readable name that is still unique: the end is a hash of the whole address.
