@@ -39,6 +39,13 @@ fn names(loaded: &Loaded) -> Vec<String> {
 }
 
 impl Watched {
+    /// Stops watching, and waits until no scan is under way any more.
+    async fn end(self) {
+        let Self { mut loaded, _stop: stop } = self;
+        drop(stop);
+        while loaded.changed().await.is_ok() {}
+    }
+
     /// Waits until the Namespaces are exactly these.
     async fn has(&mut self, wanted: &[&str]) -> Arc<Loaded> {
         let deadline = tokio::time::sleep(Duration::from_secs(5));
@@ -406,7 +413,9 @@ async fn a_file_that_is_broken_when_an_agent_starts_has_what_an_earlier_one_read
     let memory = Memory::new(folder.path().join("state"));
     replace(&path, &(namespace("a") + &namespace("b")));
     replace(&other, &namespace("c"));
-    drop(remembering(folder.path(), memory.clone()).await.has(&["a", "b", "c"]).await);
+    let mut first = remembering(folder.path(), memory.clone()).await;
+    first.has(&["a", "b", "c"]).await;
+    first.end().await;
     replace(&path, "kind: {");
     replace(&other, &namespace("d"));
     let mut second = remembering(folder.path(), memory.clone()).await;
@@ -414,7 +423,7 @@ async fn a_file_that_is_broken_when_an_agent_starts_has_what_an_earlier_one_read
     assert_eq!(loaded.errors.len(), 1);
     let earlier = loaded.earlier.as_ref().unwrap();
     assert!(earlier.get("Namespace", &ObjectKey::new("", "c")).is_some() && earlier.len() == 3);
-    drop(second);
+    second.end().await;
     replace(&path, &namespace("b"));
     remembering(folder.path(), memory).await.has(&["b", "d"]).await;
 }
