@@ -103,13 +103,11 @@ pub(super) fn http_filters(source: &HcmSource<'_>) -> Result<Vec<HttpFilter>, In
     for kind in ORDER {
         let mut of_kind: Vec<HttpFilter> = Vec::new();
         for chained in source.listeners {
-            for filter in (kind.chain)(source, chained)? {
-                if !of_kind.iter().any(|known| known.name == filter.name) {
-                    of_kind.push(filter);
-                }
-            }
+            of_kind.extend((kind.chain)(source, chained)?);
         }
         of_kind.sort_by_cached_key(|filter| (kind.numbered.then(|| place(&filter.name)), filter.name.clone()));
+        // The sort is stable, so the first of each name stays.
+        of_kind.dedup_by(|later, first| later.name == first.name);
         filters.append(&mut of_kind);
     }
     reorder(&mut filters, source.filter_order);
