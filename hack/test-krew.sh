@@ -28,6 +28,8 @@ export GIT_CONFIG_GLOBAL=$work/gitconfig GIT_AUTHOR_NAME=test GIT_AUTHOR_EMAIL=t
 export GIT_COMMITTER_NAME=test GIT_COMMITTER_EMAIL=test@example.com
 go install "sigs.k8s.io/krew/cmd/krew@$krew_version"
 export PATH=$KREW_ROOT/bin:$work/bin:$PATH
+# The plugin looks for an agent in the home folder, and must not find the one of whoever runs this.
+export HOME=$work
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)
 
 # Our own index, as it will be published: a git repository with the folder `plugins`.

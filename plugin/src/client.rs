@@ -1,7 +1,7 @@
 //! The client of the agent's API. The agent is at a given address, on this host, or in a cluster.
 
 use std::future::Future;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use gateway_shared::api::any_object::AnyObject;
@@ -380,13 +380,28 @@ fn way(asked: &Agent, cluster_is_configured: bool) -> AgentLocation {
 
 /// The default addresses of an agent on this host: a socket if it runs its own Envoys, else a port.
 fn local(home: Option<&Path>) -> Vec<String> {
-    let socket = home.map(|home| home.join(HOST_STATE).join(HOST_API_SOCKET).display().to_string());
+    let socket = home.map(|home| local_socket(home).display().to_string());
     socket.into_iter().chain([format!("127.0.0.1:{API_PORT}")]).collect()
 }
 
-/// Whether the current user's agent has a socket on this host.
+fn local_socket(home: &Path) -> PathBuf {
+    home.join(HOST_STATE).join(HOST_API_SOCKET)
+}
+
+/// Whether the current user's agent listens on its socket on this host.
 pub(crate) fn runs_here() -> bool {
-    local(std::env::home_dir().as_deref()).iter().any(|address| Path::new(address).exists())
+    std::env::home_dir().is_some_and(|home| is_listening(&local_socket(&home)))
+}
+
+/// Whether a process accepts connections on `socket`. The file alone doesn't show that: it outlives the process.
+#[cfg(unix)]
+fn is_listening(socket: &Path) -> bool {
+    std::os::unix::net::UnixStream::connect(socket).is_ok()
+}
+
+#[cfg(not(unix))]
+const fn is_listening(_: &Path) -> bool {
+    false
 }
 
 /// Turns an address into a URL for tonic. A path is taken as a Unix socket.
@@ -477,5 +492,17 @@ mod tests {
         assert_eq!(way(&asked(None), true), AgentLocation::Cluster { namespace: "eg".to_owned() });
         assert_eq!(way(&asked(None), false), AgentLocation::Local);
         assert_eq!(way(&asked(Some("local")), true), AgentLocation::Local);
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn the_socket_of_a_stopped_agent_is_no_agent() {
+        let folder = tempfile::tempdir().unwrap();
+        let socket = folder.path().join("api.sock");
+        assert!(!is_listening(&socket));
+        let agent = std::os::unix::net::UnixListener::bind(&socket).unwrap();
+        assert!(is_listening(&socket));
+        drop(agent);
+        assert!(socket.exists() && !is_listening(&socket));
     }
 }
