@@ -22,8 +22,8 @@ use envoy_types::pb::envoy::extensions::filters::network::http_connection_manage
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::{
     HttpConnectionManager, HttpFilter,
 };
-use envoy_types::pb::envoy::r#type::v3::FractionalPercent;
 use envoy_types::pb::envoy::r#type::v3::fractional_percent::DenominatorType;
+use envoy_types::pb::envoy::r#type::v3::{FractionalPercent, TokenBucket};
 use envoy_types::pb::google::protobuf::{Any, Duration};
 use prost::Message;
 
@@ -289,10 +289,20 @@ fn local_limit(context: &FilterContext<'_>) -> Vec<Effect> {
     let Some(LocalRateLimit { token_bucket: Some(bucket), descriptors, .. }) = context.routes() else {
         return Vec::new();
     };
-    let time = bucket.fill_interval.as_ref().map(seconds).unwrap_or_default();
-    let rules = if descriptors.is_empty() { "" } else { " (other limits for some clients)" };
-    let most = bucket.max_tokens;
-    vec![Effect::unsure(format!("lets {most} requests through in {time}{rules}, and answers more with 429"))]
+    let rate = |bucket: &TokenBucket| {
+        let time = bucket.fill_interval.as_ref().map(seconds).unwrap_or_default();
+        format!("{} requests through in {time}", bucket.max_tokens)
+    };
+    let mut of_rules: Vec<String> = descriptors.iter().filter_map(|it| it.token_bucket.as_ref()).map(rate).collect();
+    of_rules.dedup();
+    let selected = (!of_rules.is_empty()).then(|| format!("{} if a rule selects them", of_rules.join(" or ")));
+    // The largest number stands for no limit.
+    let others = (bucket.max_tokens < u32::MAX).then(|| rate(&bucket));
+    let limits = selected.into_iter().chain(others).collect::<Vec<_>>().join(", otherwise ");
+    if limits.is_empty() {
+        return Vec::new();
+    }
+    vec![Effect::unsure(format!("lets {limits}, and answers more with 429"))]
 }
 
 fn bandwidth(context: &FilterContext<'_>) -> Vec<Effect> {

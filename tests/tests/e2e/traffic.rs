@@ -45,6 +45,40 @@ async fn a_local_limit_for_each_user_holds_among_many_users() {
 }
 
 #[tokio::test]
+async fn a_merged_policy_keeps_the_local_limit_of_its_gateway() {
+    let above = "
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: BackendTrafficPolicy
+metadata: {name: above, namespace: infra}
+spec:
+  targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]
+  rateLimit: {local: {rules: [{limit: {requests: 2, unit: Day}}]}}
+";
+    let merged = |name, how: &str, rule: &str| {
+        shaped(name, &format!("  mergeType: {how}\n  rateLimit: {{local: {{rules: [{rule}]}}}}"))
+    };
+    // Its unit is shorter than the Gateway's.
+    let for_ann = "{clientSelectors: [{headers: [{name: x-user, value: ann}]}], limit: {requests: 3, unit: Hour}}";
+    let documents = [
+        above.to_owned(),
+        shaped("ready", "  timeout: {http: {requestTimeout: 10s}}"),
+        merged("adds", "StrategicMerge", for_ann),
+        merged("own", "StrategicMerge", "{limit: {requests: 1, unit: Day}}"),
+        merged("replaces", "JSONMerge", for_ann),
+    ];
+    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    get(READY).until(serving.port, |answer| answer.status == 200, || serving.envoy.log()).await;
+    for (ask, expected) in [
+        (get("adds.example.com/").header("x-user", "ann"), [200, 200, 200, 429]),
+        (get("adds.example.com/"), [200, 200, 429, 429]),
+        (get("own.example.com/"), [200, 429, 429, 429]),
+        (get("replaces.example.com/"), [200; 4]),
+    ] {
+        assert_eq!(statuses(serving.port, &ask).await, expected, "{ask:?}");
+    }
+}
+
+#[tokio::test]
 async fn each_proxy_limits_requests_by_itself() {
     // One more listener: what is said of a Gateway counts on each of them.
     let second = free_port();

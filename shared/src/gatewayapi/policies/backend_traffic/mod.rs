@@ -148,7 +148,7 @@ fn rate_limit(
     let of = |policy: &Written| read(&policy.spec, policy).ok().flatten();
     Ok(match (of(above), of(source.policy)) {
         (Some(above), Some(own)) => {
-            Some(rate_limit::merged(above, own, merge_type == Some(MergeType::StrategicMerge))?)
+            Some(rate_limit::merged(above, own, merge_type == Some(MergeType::StrategicMerge), view.config().strict)?)
         }
         (Some(above), None) if source.policy.spec.get("rateLimit").is_none() => Some(above),
         _ => both,

@@ -55,8 +55,12 @@ pub(super) fn rate_limit(
 }
 
 /// Merges a policy's rate limits with its parent policy's. If `items`, the rules of both apply; otherwise the policy's
-/// own rules, if it has any, replace the parent's.
-pub(super) fn merged(above: RateLimit, own: RateLimit, items: bool) -> Result<RateLimit, Diagnostic> {
+/// own rules, if it has any, replace the parent's. The local rule without selectors is apart from these: the parent's is
+/// inherited if `strict`, and always dropped by Envoy Gateway.
+///
+/// # Errors
+/// When the units of the merged local rules don't fit together.
+pub(super) fn merged(above: RateLimit, own: RateLimit, items: bool, strict: bool) -> Result<RateLimit, Diagnostic> {
     let rules = |above: Vec<RateLimitRule>, mut own: Vec<RateLimitRule>| {
         if items || own.is_empty() {
             own.extend(above);
@@ -68,16 +72,19 @@ pub(super) fn merged(above: RateLimit, own: RateLimit, items: bool) -> Result<Ra
         (above, own) => own.or(above),
     };
     let local = match (above.local, own.local) {
-        (Some(above), Some(own)) => Some(LocalRateLimit {
-            default: own.default,
-            default_x_rate_limit_option: own.default_x_rate_limit_option.or(above.default_x_rate_limit_option),
-            rules: rules(above.rules, own.rules),
-        }),
+        (Some(above), Some(own)) => {
+            let inherits = strict && own.default == unlimited() && (items || own.rules.is_empty());
+            let local = LocalRateLimit {
+                default: own.default,
+                default_x_rate_limit_option: own.default_x_rate_limit_option.or(above.default_x_rate_limit_option),
+                rules: rules(above.rules, own.rules),
+            };
+            // Checked before inheriting, so that no policy is refused that Envoy Gateway accepts.
+            check_units(&local).map_err(|fault| fault.within("local"))?;
+            Some(if inherits { LocalRateLimit { default: above.default, ..local } } else { local })
+        }
         (above, own) => own.or(above),
     };
-    if let Some(local) = &local {
-        check_units(local).map_err(|fault| fault.within("local"))?;
-    }
     Ok(RateLimit { global, local })
 }
 
@@ -115,14 +122,17 @@ fn local(spec: &LocalSpec, owner: &ObjectKey, strict: bool) -> Result<LocalRateL
             made.default_x_rate_limit_option = spec.x_rate_limit_headers;
         }
     }
-    let unlimited =
-        || RateLimitValue { requests: u32::MAX, unit: Some(RateLimitUnit::Second), ..RateLimitValue::default() };
     made.default = default.unwrap_or_else(unlimited);
     check_units(&made)?;
     Ok(made)
 }
 
-/// Envoy refills all token buckets at the default limit's interval, so each rule's unit must be a multiple of it.
+/// The default of a local rate limit that has no rule without selectors.
+fn unlimited() -> RateLimitValue {
+    RateLimitValue { requests: u32::MAX, unit: Some(RateLimitUnit::Second), ..RateLimitValue::default() }
+}
+
+/// Each rule's unit must be a multiple of the default limit's. This is Envoy Gateway's rule; Envoy 1.39 takes any.
 fn check_units(limit: &LocalRateLimit) -> Result<(), Diagnostic> {
     let default = limit.default.seconds().unwrap_or_default();
     let fits = |rule: &RateLimitRule| rule.limit.seconds().is_some_and(|unit| default != 0 && unit % default == 0);
