@@ -544,3 +544,72 @@ fn manifests_from_a_pipe_come_out_once_however_many_fixes_there_are() {
         assert_eq!((exit, fixed), (Exit::Fine, good.clone()), "{err}");
     }
 }
+
+/// `GOOD` with a second parent for its Route: a Gateway of `class`, beside the class `other` of `controller`.
+fn with_second_parent(class: &str, controller: &str) -> String {
+    let on_both = changed(GOOD, &[("  parentRefs:\n", "  parentRefs:\n  - {name: old}\n")]);
+    format!(
+        "{on_both}---\napiVersion: gateway.networking.k8s.io/v1\nkind: GatewayClass\nmetadata: {{name: other}}\n\
+         spec: {{controllerName: {controller}}}\n\
+         ---\napiVersion: gateway.networking.k8s.io/v1\nkind: Gateway\nmetadata: {{name: old, namespace: shop}}\n\
+         spec: {{gatewayClassName: {class}, listeners: [{{name: http, port: 80, protocol: HTTP}}]}}\n"
+    )
+}
+
+/// The text without its line breaks and indentation.
+fn unwrapped(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn a_second_parent_that_somebody_else_serves_is_no_fault() {
+    let in_mesh = changed(GOOD, &[("  parentRefs:\n", "  parentRefs:\n  - {group: '', kind: Service, name: cart}\n")]);
+    for (manifests, words) in [
+        (with_second_parent("other", "example.com/other"), "Gateway shop/old is left to example.com/other"),
+        (in_mesh, "Service cart is left to a mesh"),
+    ] {
+        let (exit, out, err) = run(&["explain", "httproute/checkout", "-n", "shop"], &manifests);
+        assert!(exit == Exit::Fine && unwrapped(&out).contains(words), "{out}{err}");
+        for command in [&["status", "-A"][..], &["graph", "-A"], &["explain", "service/cart", "-n", "shop"]] {
+            let (exit, out, err) = run(command, &manifests);
+            assert_eq!(exit, Exit::Fine, "{command:?}: {out}{err}");
+        }
+    }
+}
+
+#[test]
+fn a_second_parent_hides_no_fault() {
+    let foreign = with_second_parent("other", "example.com/other");
+    for (manifests, code) in [
+        (with_second_parent("othr", "example.com/other"), "EGX-1105"),
+        (with_second_parent("other", "gateway.envoyproxy.io/gatewayclass-controler"), "EGX-1104"),
+        (changed(&foreign, &[("sectionName: http", "sectionName: htp")]), "EGX-1201"),
+        (changed(&foreign, &[("- {name: edge,", "- {name: edg,")]), "EGX-1103"),
+    ] {
+        let (exit, out, err) = run(&["explain", "httproute/checkout", "-n", "shop"], &manifests);
+        assert!(exit == Exit::Problem && out.contains(code), "{code}: {out}{err}");
+        let (exit, out, err) = run(&["graph", "-A"], &manifests);
+        assert_eq!(exit, Exit::Problem, "{code}: {out}{err}");
+    }
+}
+
+#[test]
+fn a_trace_names_the_local_limits_that_there_are() {
+    let for_ann = "{clientSelectors: [{headers: [{name: x-user, value: ann}]}], limit: {requests: 3, unit: Hour}}";
+    let for_others = "{limit: {requests: 2, unit: Minute}}";
+    for (rules, words) in [
+        (vec![for_others], "lets 2 requests through in 60 s, and"),
+        (vec![for_ann], "lets 3 requests through in 3600 s if a rule selects them, and"),
+        (vec![for_ann, for_others], "3600 s if a rule selects them, otherwise 2 requests through in 60 s, and"),
+    ] {
+        let manifests = format!(
+            "{GOOD}---\napiVersion: gateway.envoyproxy.io/v1alpha1\nkind: BackendTrafficPolicy\n\
+             metadata: {{name: limits, namespace: shop}}\nspec:\n  \
+             targetRefs: [{{group: gateway.networking.k8s.io, kind: HTTPRoute, name: checkout}}]\n  \
+             rateLimit: {{local: {{rules: [{}]}}}}\n",
+            rules.join(", ")
+        );
+        let (_, out, err) = run(&["trace", "http://shop.example.com/cart"], &manifests);
+        assert!(unwrapped(&out).contains(words), "{out}{err}");
+    }
+}

@@ -287,7 +287,7 @@ pub(super) fn checkout() -> Subject {
 /// What is in an archive, and what isn't.
 #[apply(output_struct!)]
 pub struct Recording {
-    /// [`API_VERSION`](super::report::API_VERSION).
+    /// [`API_VERSION`].
     pub api_version: String,
     /// `Recording`.
     pub kind: String,

@@ -9,6 +9,7 @@ use super::facts::sources::{broken, named};
 use super::facts::{Facts, NO_AGENT};
 use super::filter::Filter;
 use super::findings as catalogue;
+use super::layers::attachment::ATTACHED;
 use super::question::Kind;
 use super::report::{API_VERSION, Layer, LayerName, Severity, Subject, Verdict};
 use super::subjects::{at_the_source, gateway, gateway_class, listener_set, route, used, written};
@@ -175,7 +176,11 @@ pub fn status(facts: &Facts<'_>, filter: &Filter) -> StatusList {
         }
         for parent in &fragment.parents {
             let parent_name = parent_in_words(&parent.parent, &id.key.namespace);
-            items.push(row(subject.clone(), parent_name, route::layers(facts, fragment, &[parent])));
+            let judged = row(subject.clone(), parent_name, route::layers(facts, fragment, &[parent]));
+            items.push(match route::served_elsewhere(facts, fragment, parent) {
+                Some(why) => Row { state: State::Foreign, why, ..judged },
+                None => judged,
+            });
         }
     }
     // Extension resources that routes refer to have no parent of their own, so they are only listed on request.
@@ -236,13 +241,19 @@ fn parent_in_words(parent: &ParentReference, namespace: &str) -> String {
     words
 }
 
+/// Whether this broken layer only says that the object belongs to another controller.
+fn is_foreign(layer: &Layer) -> bool {
+    let mut errors = layer.findings.iter().filter(|finding| finding.severity == Severity::Error).peekable();
+    errors.peek().is_some()
+        && errors.all(|finding| finding.code == catalogue::FOREIGN_CLASS.code())
+        && layer.evidence.iter().all(|fact| fact.label != ATTACHED)
+}
+
 /// Summarizes `layers` in a row: the first that is broken, else the first with a warning, else the first unknown.
 pub(super) fn row(object: Subject, parent: String, layers: &[Layer]) -> Row {
     let first = |verdict| layers.iter().find(|layer| layer.verdict == verdict);
-    let foreign = catalogue::FOREIGN_CLASS.code();
     let (state, layer) = if let Some(layer) = first(Verdict::No) {
-        let is_foreign = layer.findings.iter().any(|finding| finding.code == foreign);
-        (if is_foreign { State::Foreign } else { State::Broken }, Some(layer))
+        (if is_foreign(layer) { State::Foreign } else { State::Broken }, Some(layer))
     } else if let Some(layer) = layers.iter().find(|layer| layer.has_warning()) {
         (State::Warning, Some(layer))
     } else if let Some(layer) = layers.first().filter(|layer| layer.is_unused()) {

@@ -16,8 +16,8 @@ use crate::explain::question::Kind;
 use crate::explain::report::{Layer, LayerName, Report, Subject};
 use crate::explain::status::{Row, State, row};
 use crate::explain::subjects::rule::Reference;
-use crate::explain::subjects::{at_the_source, listener, route, rule};
-use crate::gatewayapi::decision::{ParentDecision, ParentOutcome, RouteFragment};
+use crate::explain::subjects::{listener, rule};
+use crate::gatewayapi::decision::RouteFragment;
 use crate::gatewayapi::engine::assembly::RouteId;
 use crate::gatewayapi::fleets::fleet::{GatewayContext, ListenerContext};
 use crate::gatewayapi::parent::{Parent, ParentKind};
@@ -41,7 +41,7 @@ impl<'f> StateResolver<'f> {
     pub(super) fn row(&self, part: &Part) -> Row {
         match part {
             Part::Object(kind, key) if self.readable.has(*kind, key) => {
-                row(self.facts.subject_of(*kind, key), String::new(), &self.layers(*kind, key))
+                row(self.facts.subject_of(*kind, key), String::new(), &layers(self.facts, *kind, key))
             }
             Part::Object(kind, key) => unread(&self.facts.subject_of(*kind, key)),
             Part::Listener(parent, name) => self.listener(parent, name),
@@ -118,28 +118,12 @@ impl<'f> StateResolver<'f> {
         self.facts.outcome.translation.routes.get(id).map(|route| &**route)
     }
 
-    /// The layers of an object. A Route that is ours is judged by its parents of ours, whoever else serves it.
-    fn layers(&self, kind: Kind, key: &ObjectKey) -> Vec<Layer> {
-        if let Kind::Route(kind) = kind
-            && let Some(fragment) = self.fragment(&RouteId { kind, key: key.clone() })
-            && fragment.gateways().next().is_some()
-        {
-            let is_foreign = |parent: &&ParentDecision| matches!(parent.outcome, ParentOutcome::ForeignClass { .. });
-            let parents: Vec<_> = fragment.parents.iter().filter(|parent| !is_foreign(parent)).collect();
-            if parents.len() < fragment.parents.len() {
-                let subject = self.facts.subject(kind.kind(), key);
-                return at_the_source(self.facts, &subject, route::layers(self.facts, fragment, &parents));
-            }
-        }
-        layers(self.facts, kind, key)
-    }
-
     fn report(&self, kind: Kind, key: &ObjectKey) -> Rc<Report> {
         let id = (kind, key.clone());
         if let Some(known) = self.reports.borrow().get(&id) {
             return Rc::clone(known);
         }
-        let report = Rc::new(Report::new(self.facts.subject_of(kind, key), self.layers(kind, key), true));
+        let report = Rc::new(Report::new(self.facts.subject_of(kind, key), layers(self.facts, kind, key), true));
         self.reports.borrow_mut().insert(id, Rc::clone(&report));
         report
     }

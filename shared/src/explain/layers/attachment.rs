@@ -7,11 +7,14 @@ use crate::api::kubernetes::metadata::ObjectKey;
 use crate::explain::facts::Facts;
 use crate::explain::findings as catalogue;
 use crate::explain::fix::Fix;
-use crate::explain::report::{Finding, Layer, LayerName, Severity, Subject};
+use crate::explain::report::{Fact, Finding, Layer, LayerName, Severity, Subject};
 use crate::explain::words::{count, list};
 use crate::gatewayapi::decision::{ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment};
 use crate::gatewayapi::fleets::fleet::ListenerContext;
 use crate::similar::similar;
+
+/// The label of the evidence that names a parent which does accept a Route.
+pub(in crate::explain) const ATTACHED: &str = "attached";
 
 /// The attachment layer for `parents` of `route`.
 pub(in crate::explain) fn layer(facts: &Facts<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Layer {
@@ -57,7 +60,7 @@ pub(in crate::explain) fn layer(facts: &Facts<'_>, route: &RouteFragment, parent
         }
     };
     let mut layer = Layer::no(LayerName::Attachment, summary, findings);
-    layer.evidence.extend(attached.into_iter().map(|place| crate::explain::report::Fact::new("attached", place)));
+    layer.evidence.extend(attached.into_iter().map(|place| Fact::new(ATTACHED, place)));
     layer
 }
 

@@ -156,8 +156,7 @@ pub(in crate::explain) fn foreign_class(facts: &Facts<'_>, gateway: &ObjectKey, 
     }
     let controller = &object.spec.controller_name;
     let ours = &facts.outcome.config.controller_name;
-    // A name that contains ours is probably a second control plane, not a typo.
-    if !controller.contains(&**ours) && !similar(controller, [&**ours]).is_empty() {
+    if is_misspelling(controller, ours) {
         let subject = facts.subject("GatewayClass", &ObjectKey::new("", class));
         let finding = catalogue::FOREIGN_CLASS
             .found(subject.clone(), format!("its controllerName is {controller}, which is almost ours, {ours}"))
@@ -190,6 +189,18 @@ pub(in crate::explain) fn foreign_class(facts: &Facts<'_>, gateway: &ObjectKey, 
         .fixes(classes.iter().take(OFFERED).map(|name| Fix::set(&on_gateway, path, *name).with("if we shall serve it")))
         .fix(format!("otherwise ask {controller}: we write no status on what is not ours"));
     (format!("Gateway {gateway} belongs to another controller: {controller}"), finding)
+}
+
+/// The controller of GatewayClass `class`, if the class exists and is clearly not meant for us.
+pub(in crate::explain) fn other_controller<'f>(facts: &Facts<'f>, class: &str) -> Option<&'f str> {
+    let controller = &facts.outcome.resources.gateway_classes().get(&ObjectKey::cluster(class))?.spec.controller_name;
+    let ours = &facts.outcome.config.controller_name;
+    (**controller != **ours && !is_misspelling(controller, ours)).then_some(controller)
+}
+
+/// Whether `controller` is almost `ours`. A name that contains ours is probably a second control plane.
+fn is_misspelling(controller: &str, ours: &str) -> bool {
+    !controller.contains(ours) && !similar(controller, [ours]).is_empty()
 }
 
 /// The finding on an EnvoyProxy that can't be used, if `faults` of it are known.

@@ -17,7 +17,6 @@ use super::facts::{Facts, sources, stale};
 use super::question::Kind;
 use super::report::{Layer, Subject};
 use crate::api::kubernetes::metadata::ObjectKey;
-use crate::gatewayapi::decision::ParentDecision;
 use crate::gatewayapi::engine::assembly::RouteId;
 
 /// The layers of an object that serves traffic or configures how others do; `None` if it doesn't exist.
@@ -32,7 +31,7 @@ pub(super) fn layers(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> Option<V
         }
         Kind::Route(kind) => {
             let fragment = facts.outcome.translation.routes.get(&RouteId { kind, key: key.clone() })?;
-            Some(route::layers(facts, fragment, &fragment.parents.iter().collect::<Vec<&ParentDecision>>()))
+            Some(route::at_all_parents(facts, fragment))
         }
         // These need their users to be resolved first.
         Kind::Used(_) => None,
