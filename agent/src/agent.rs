@@ -189,7 +189,7 @@ impl Agent {
         };
         let service = ExplainService {
             latest: latest.clone(),
-            witnesses: witnesses(&settings, cluster.as_ref(), &snapshots, &ledger, host.as_ref(), peers)
+            evidence: evidence_sources(&settings, cluster.as_ref(), &snapshots, &ledger, host.as_ref(), peers)
                 .with_rate_limits(rate_limits),
             journal,
             previews: Previews::new(Arc::clone(&config), readers.cache.clone(), client.clone()),
@@ -370,7 +370,7 @@ fn start_host(settings: &HostSettings, guard_program: PathBuf) -> anyhow::Result
 }
 
 /// The sources of live evidence about translations.
-fn witnesses(
+fn evidence_sources(
     settings: &Settings,
     cluster: Option<&Cluster>,
     snapshots: &SnapshotCache,
@@ -378,12 +378,12 @@ fn witnesses(
     host: Option<&Host>,
     peers: Option<Peers>,
 ) -> EvidenceSources {
-    let witnesses = EvidenceSources::new(snapshots.clone(), ledger.clone(), host.map(Host::status));
-    let (Some(Cluster { client, live, .. }), Some(ours)) = (cluster, &settings.cluster) else { return witnesses };
+    let evidence = EvidenceSources::new(snapshots.clone(), ledger.clone(), host.map(Host::status));
+    let (Some(Cluster { client, live, .. }), Some(ours)) = (cluster, &settings.cluster) else { return evidence };
     let Config { gateway_namespace_mode, controller_namespace, .. } = &settings.translation;
     let namespace = (!gateway_namespace_mode).then(|| controller_namespace.clone());
     let pods = Pods::new(client.clone(), live.clone(), namespace);
-    witnesses.in_cluster(ours.pod.clone(), pods, peers)
+    evidence.in_cluster(ours.pod.clone(), pods, peers)
 }
 
 /// The other agents of this control plane; `None` outside a cluster, or without certificates to authenticate them.

@@ -62,7 +62,7 @@ pub struct ExplainService {
     /// The last translation.
     pub latest: Latest,
     /// The sources of live evidence about it.
-    pub witnesses: EvidenceSources,
+    pub evidence: EvidenceSources,
     /// When the agent saw and processed each change.
     pub journal: Journal,
     /// Looks up when objects were written.
@@ -133,7 +133,7 @@ impl ExplainService {
         // Runs concurrently with the queries to the proxies.
         let loaded = Arc::clone(&translated.loaded);
         let sources = tokio::task::spawn_blocking(move || sources(&loaded));
-        let mut live = self.witnesses.gather(&translated.outcome, &concern).await;
+        let mut live = self.evidence.gather(&translated.outcome, &concern).await;
         live.stale = self.authors.stale(&translated.outcome, &self.journal, objects);
         let broke_off = |broken| Status::internal(format!("the answer broke off: {broken}"));
         let sources = sources.await.map_err(broke_off)?;
@@ -291,7 +291,7 @@ impl Agent for ExplainService {
         let sent = match about(&translated, |facts| live::target(facts, request, gateway.as_ref())) {
             Ok(target) => {
                 let patience = patience(milliseconds);
-                self.witnesses.send(&translated.outcome, &target, request, all_proxies, patience).await
+                self.evidence.send(&translated.outcome, &target, request, all_proxies, patience).await
             }
             Err(why) => Err(why),
         };
@@ -376,10 +376,10 @@ impl Agent for ExplainService {
                 "only agents of this control plane tell each other of their proxies",
             ));
         }
-        let proxies = self.witnesses.connected().into_iter();
+        let proxies = self.evidence.connected().into_iter();
         let proxies =
             proxies.map(|(ir_key, facts)| Ok(ConnectedProxy { ir_key: ir_key.to_string(), facts: json(&facts)? }));
-        let rate_limit_services = u32::try_from(self.witnesses.rate_limit_services()).unwrap_or(u32::MAX);
+        let rate_limit_services = u32::try_from(self.evidence.rate_limit_services()).unwrap_or(u32::MAX);
         Ok(Response::new(ConnectedResponse { proxies: proxies.collect::<Result<_, Status>>()?, rate_limit_services }))
     }
 
@@ -394,12 +394,12 @@ impl Agent for ExplainService {
         };
         let kinds = type_urls.iter().map(known).collect::<Result<Vec<_>, _>>()?;
         let kinds = if kinds.is_empty() { ResourceType::ALL.to_vec() } else { kinds };
-        let keys = self.witnesses.cache.keys().into_iter().filter(|key| ir_key.is_empty() || **key == *ir_key);
+        let keys = self.evidence.cache.keys().into_iter().filter(|key| ir_key.is_empty() || **key == *ir_key);
         let keys: Vec<Arc<str>> = keys.collect();
         if keys.is_empty() && !ir_key.is_empty() {
             return Err(Status::not_found(format!("there is no fleet {ir_key}")));
         }
-        let cache = self.witnesses.cache.clone();
+        let cache = self.evidence.cache.clone();
         let resources =
             keys.into_iter().filter_map(move |key| Some((cache.get(&key)?, key))).flat_map(move |(snapshot, key)| {
                 let kinds = kinds.clone();

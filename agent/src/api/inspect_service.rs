@@ -66,7 +66,7 @@ impl InspectService {
     ) -> Result<Sample, Status> {
         let translated = self.known.translated().await?;
         let concern = concern_of(&translated, visitor, target).await?;
-        let sample = self.known.witnesses.count(&translated.outcome, &concern, counting).await;
+        let sample = self.known.evidence.count(&translated.outcome, &concern, counting).await;
         seeing::covered(sample, target.map(|(_, object)| object), visitor).await
     }
 
@@ -156,16 +156,16 @@ impl Inspect for InspectService {
         let translated = self.known.translated().await?;
         let named = Some(proxy.as_str()).filter(|proxy| !proxy.is_empty());
         let fleets = self.fleets(&translated, &gateway, &selector, &visitor).await?;
-        let (witnesses, translated) = (&self.known.witnesses, &translated);
+        let (evidence, translated) = (&self.known.evidence, &translated);
         let mut asked = Vec::new();
         for (ir_key, &kind) in fleets.iter().flat_map(|ir_key| std::iter::repeat(ir_key).zip(&kinds)) {
-            let Some(snapshot) = witnesses.cache.get(ir_key) else { continue };
+            let Some(snapshot) = evidence.cache.get(ir_key) else { continue };
             asked.push(async move {
                 let table = &snapshot.table;
                 if !held {
                     return (about(translated, |facts| resources::served(facts, ir_key, table, kind)), Vec::new());
                 }
-                let (has, silent) = witnesses.resources(&translated.outcome, ir_key, table, kind, named).await;
+                let (has, silent) = evidence.resources(&translated.outcome, ir_key, table, kind, named).await;
                 (about(translated, |facts| resources::held(facts, ir_key, table, kind, &has)), silent)
             });
         }
@@ -190,7 +190,7 @@ impl Inspect for InspectService {
         let named = Some(proxy.as_str()).filter(|proxy| !proxy.is_empty());
         let mut answer = BootstrapResponse::default();
         let fleets = self.fleets(&translated, &gateway, &selector, &visitor).await?;
-        let asked = fleets.iter().map(|ir_key| self.known.witnesses.bootstraps(&translated.outcome, ir_key, named));
+        let asked = fleets.iter().map(|ir_key| self.known.evidence.bootstraps(&translated.outcome, ir_key, named));
         for (told, silent) in join_all(asked).await {
             for (proxy, bootstrap) in told {
                 answer.bootstraps.insert(proxy, json(&bootstrap)?);
@@ -227,10 +227,10 @@ impl Inspect for InspectService {
         };
         let (mut pods, mut files) = (Vec::new(), Vec::new());
         for ir_key in &fleets {
-            match self.known.witnesses.pods_of(&translated.outcome, ir_key) {
+            match self.known.evidence.pods_of(&translated.outcome, ir_key) {
                 Some(of_fleet) => pods.push(Ok(LogsResponse { what: Some(What::Pods(of_fleet)) })),
                 None => {
-                    let found = self.known.witnesses.log_files(&translated.outcome, ir_key).await;
+                    let found = self.known.evidence.log_files(&translated.outcome, ir_key).await;
                     files.extend(found.map_err(|why| Status::unavailable(format!("no log of {ir_key}: {why}")))?);
                 }
             }
@@ -266,9 +266,9 @@ impl Inspect for InspectService {
             let (mut told, silent) = if changes && !reset {
                 let after = Duration::from_secs(seconds.clamp(1, LONGEST_CHANGE));
                 let outcome = Arc::clone(&translated.outcome);
-                self.changes.make(self.known.witnesses.clone(), outcome, whose, wanted, after).await
+                self.changes.make(self.known.evidence.clone(), outcome, whose, wanted, after).await
             } else {
-                let answers = self.known.witnesses.levels(&translated.outcome, &ir_key, named, &wanted).await;
+                let answers = self.known.evidence.levels(&translated.outcome, &ir_key, named, &wanted).await;
                 // A proxy that didn't respond may still have its override, so the scheduled revert stays.
                 if reset && answers.1.is_empty() {
                     self.changes.forget(&whose);

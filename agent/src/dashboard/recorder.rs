@@ -55,7 +55,7 @@ async fn count(recording: std::sync::Weak<Mutex<Recording>>, service: ExplainSer
         let Ok(translated) = service.translated().await else { continue };
         let concern: Concern =
             about(&translated, |facts| concern::of_objects(facts, concern::objects(facts, &counted())));
-        let sample = service.witnesses.count(&translated.outcome, &concern, &mut counting).await;
+        let sample = service.evidence.count(&translated.outcome, &concern, &mut counting).await;
         let step = last.as_ref().map(|last| Arc::new(Traffic::between(last, &sample)));
         last = Some(sample);
         let Some(recording) = recording.upgrade() else { return };

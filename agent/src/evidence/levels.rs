@@ -44,7 +44,7 @@ impl Changes {
     /// is cancelled. If it fails, an earlier override keeps its expiry.
     pub async fn make(
         &self,
-        witnesses: EvidenceSources,
+        evidence: EvidenceSources,
         outcome: Arc<Outcome>,
         whose: ProxySelector,
         levels: BTreeMap<String, String>,
@@ -53,10 +53,10 @@ impl Changes {
         let changes = self.clone();
         let made = self.tasks.spawn(async move {
             let (ir_key, proxy) = &whose;
-            let answers = witnesses.levels(&outcome, ir_key, one(proxy), &levels).await;
+            let answers = evidence.levels(&outcome, ir_key, one(proxy), &levels).await;
             // A proxy that didn't respond may still have applied the change.
             if !answers.0.is_empty() || changes.left(ir_key, proxy).is_none() {
-                changes.take_back(witnesses, outcome, whose, after);
+                changes.take_back(evidence, outcome, whose, after);
             }
             answers
         });
@@ -64,7 +64,7 @@ impl Changes {
     }
 
     /// Schedules the revert for the proxies of `whose`, replacing any earlier schedule.
-    fn take_back(&self, witnesses: EvidenceSources, outcome: Arc<Outcome>, whose: ProxySelector, after: Duration) {
+    fn take_back(&self, evidence: EvidenceSources, outcome: Arc<Outcome>, whose: ProxySelector, after: Duration) {
         let (stop, pending, about) = (self.stop.clone(), Arc::clone(&self.pending), whose.clone());
         let task = self.tasks.spawn(async move {
             tokio::select! {
@@ -73,7 +73,7 @@ impl Changes {
             }
             let (ir_key, proxy) = &about;
             let levels = configured_of(&outcome, ir_key);
-            for Silent { proxy, why } in witnesses.levels(&outcome, ir_key, one(proxy), &levels).await.1 {
+            for Silent { proxy, why } in evidence.levels(&outcome, ir_key, one(proxy), &levels).await.1 {
                 tracing::warn!(proxy, "its log level could not be taken back: {why}");
             }
             pending.lock().unwrap_or_else(PoisonError::into_inner).remove(&about);

@@ -274,4 +274,28 @@ mod tests {
         assert!(!bundle(Some("none")).applied(false));
         assert!(bundle(Some("crds.yaml")).applied(true) && bundle(Some("https://x/y")).applied(true));
     }
+
+    #[tokio::test]
+    async fn a_redirect_to_a_path_stays_on_its_host() {
+        use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufStream};
+
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let host = listener.local_addr().unwrap();
+        tokio::spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                let (mut stream, mut request) = (BufStream::new(stream), String::new());
+                while !request.ends_with("\r\n\r\n") && stream.read_line(&mut request).await.unwrap() > 0 {}
+                let answer = match request.split(' ').nth(1) {
+                    Some("/latest") => "302 Found\r\nlocation: /v1?raw\r\ncontent-length: 0\r\n\r\n",
+                    Some("/v1?raw") => "200 OK\r\ncontent-length: 4\r\n\r\ncrds",
+                    _ => "404 Not Found\r\ncontent-length: 0\r\n\r\n",
+                };
+                stream.write_all(format!("HTTP/1.1 {answer}").as_bytes()).await.unwrap();
+                stream.flush().await.unwrap();
+            }
+        });
+        assert_eq!(fetch(&format!("http://{host}/latest")).await.unwrap(), "crds");
+        let failure = fetch(&format!("http://{host}/none")).await.unwrap_err().to_string();
+        assert!(failure.contains("404"), "{failure}");
+    }
 }

@@ -106,14 +106,7 @@ impl Store {
             controller_namespace: controller_namespace.into(),
             selected: BTreeSet::new(),
         });
-        // No object names these Secrets, but every OIDC login needs the first, and every call to one of our services
-        // the second.
-        let mut secrets = Secrets::default();
-        for name in [OIDC_HMAC_SECRET, PROXY_SECRET] {
-            let key = ObjectKey::new(controller_namespace, name);
-            secrets.refer((AGENT, key.clone()), BTreeSet::from([key]));
-        }
-        Self {
+        let mut store = Self {
             resources: Resources::default(),
             selection,
             aside: BTreeMap::new(),
@@ -125,9 +118,13 @@ impl Store {
             warnings: Arc::from([]),
             origins: Arc::default(),
             seen,
-            secrets,
+            secrets: Secrets::default(),
             waiting: BTreeMap::new(),
-        }
+        };
+        // Every OIDC login needs the first, and every call to one of our services the second.
+        store
+            .also_needs([OIDC_HMAC_SECRET, PROXY_SECRET].map(|name| ObjectKey::new(controller_namespace, name)).into());
+        store
     }
 
     /// Requests these Secrets even though no object refers to them.

@@ -126,3 +126,19 @@ fn traces(asked: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<(&'static str, 
         ("OTEL_EXPORTER_OTLP_ENDPOINT", url),
     ]
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_collector_without_a_scheme_is_plain_http() {
+        for (url, endpoint) in [("otel:4318", "http://otel:4318"), ("https://otel:4318", "https://otel:4318")] {
+            let asked = json!({"backend": {"type": "Redis"}, "telemetry": {"tracing": {"provider": {"url": url}}}});
+            let variables = traces(&serde_json::from_value(asked).unwrap(), "system");
+            assert!(variables.contains(&("OTEL_EXPORTER_OTLP_ENDPOINT", endpoint.to_owned())), "{variables:?}");
+        }
+    }
+}

@@ -164,7 +164,7 @@ pub(super) fn concerns_chain(route: &HttpRoute) -> bool {
         || route.credential_injection.is_some()
         || route.envoy_extensions.is_some()
         || route.traffic.as_deref().is_some_and(asks_filters)
-        || route.destination.as_ref().is_some_and(|destination| destination.is_dynamic_resolver())
+        || route.is_dynamic_resolver()
 }
 
 /// Whether these traffic settings need HTTP filters.
