@@ -3,6 +3,7 @@
 #
 #   hack/cluster.sh where         says which one it is; fails, saying why in one line, where none can be had
 #   hack/cluster.sh is-up         says whether it is there: yes or no
+#   hack/cluster.sh build         compiles the programs of a cluster on this machine; `up` does it too
 #   hack/cluster.sh up            brings it up where it isn't
 #   hack/cluster.sh images        gives it the images fleets and tests run: Envoy, echo servers, the rate limit service, CoreDNS
 #   hack/cluster.sh definitions   prints a file with Gateway API's definitions (the experimental channel)
@@ -64,11 +65,19 @@ get_kubectl() {
   PATH=$HOME/.local/bin:$PATH
 }
 
+# The programs are stripped, so the compiler needn't write debug information.
+build() {
+  [ "$(kind)" = made ] || return 0
+  local flags
+  flags=$(go env GOFLAGS)
+  GOGC=400 GOFLAGS="$flags -gcflags=all=-dwarf=false" "$CLUSTER" build
+}
+
 up() {
   where >/dev/null
   [ "$(kind)" = made ] || return 0
   is_up && return 0
-  "$CLUSTER" build
+  build
   "$CLUSTER" up
   give_addresses
 }
@@ -143,6 +152,7 @@ agent() {
 case ${1:-} in
   where) where ;;
   is-up) if [ "$(kind)" = given ] || is_up; then echo yes; else echo no; fi ;;
+  build) build ;;
   up) get_kubectl; up ;;
   images) images ;;
   definitions) definitions ;;
