@@ -19,6 +19,7 @@ use tokio::process::{Child, ChildStderr, ChildStdout};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{broadcast, mpsc, watch};
 
+use super::envoy_log::SKIPPED;
 use super::launch::{InstanceDir, Launch};
 use super::lease::{Command, Event, Phase, State, receive, send};
 use super::log_file::LogFile;
@@ -350,7 +351,7 @@ async fn converse(
                 Ok((error, line)) => Event::Log { error, line },
                 Err(broadcast::error::RecvError::Lagged(missed)) => Event::Log {
                     error: true,
-                    line: format!("{missed} lines of Envoy's are only in its log file: they came too fast"),
+                    line: format!("{missed} {SKIPPED}"),
                 },
                 Err(broadcast::error::RecvError::Closed) => return,
             },

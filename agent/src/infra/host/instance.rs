@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
+use super::envoy_log::EnvoyLog;
 use super::launch::{InstanceDir, Launch};
 use super::lease::{Command, Event, Lease, Phase, State};
 use crate::infra::admin_client::AdminClient;
@@ -123,7 +124,7 @@ async fn hold(
     status: &watch::Sender<InstanceStatus>,
     stop: &CancellationToken,
 ) {
-    let mut told = None;
+    let (mut told, mut log) = (None, EnvoyLog::default());
     // The guard's own timeouts are shorter; this one covers a guard that hangs.
     let patience = Duration::from_millis(launch.drain_timeout_ms) + Duration::from_secs(15);
     let mut polling = tokio::time::interval(Duration::from_millis(100));
@@ -131,8 +132,13 @@ async fn hold(
     loop {
         tokio::select! {
             event = lease.next() => match event {
-                Some(Event::Log { error, line }) => heard(&launch.ir_key, error, &line),
-                Some(Event::State(state)) => changed(&launch.ir_key, state, status),
+                Some(Event::Log { error, line }) => log.relay(&launch.ir_key, error, &line),
+                Some(Event::State(state)) => {
+                    if state.phase == Phase::BackingOff {
+                        log = EnvoyLog::default();
+                    }
+                    changed(&launch.ir_key, state, status);
+                }
                 None => {
                     status.send_modify(|status| {
                         status.state = State { phase: Phase::Stopped, ..State::default() };
@@ -188,19 +194,4 @@ fn changed(ir_key: &str, state: State, status: &watch::Sender<InstanceStatus>) {
         status.state = state;
         status.problem = None;
     });
-}
-
-/// Writes an Envoy log line to our own log, at the same level.
-///
-/// Envoy writes `[time][thread][level][component] [file:line] text`; any other line is an access log entry.
-fn heard(ir_key: &str, error: bool, line: &str) {
-    let level = line.strip_prefix('[').and_then(|rest| rest.split("][").nth(2));
-    match level {
-        Some("critical" | "error") => tracing::error!(target: "envoy", ir_key, "{line}"),
-        Some("warning") => warn!(target: "envoy", ir_key, "{line}"),
-        Some("debug" | "trace") => debug!(target: "envoy", ir_key, "{line}"),
-        Some(_) => info!(target: "envoy", ir_key, "{line}"),
-        None if error => warn!(target: "envoy", ir_key, "{line}"),
-        None => info!(target: "envoy", ir_key, "{line}"),
-    }
 }

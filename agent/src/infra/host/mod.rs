@@ -4,6 +4,7 @@
 //! starts on the same state directory adopts the running Envoys; if none starts, the guard drains its Envoy and exits.
 
 pub mod envoy_binary;
+mod envoy_log;
 mod fleet;
 pub mod guard;
 mod instance;
