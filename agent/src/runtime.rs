@@ -15,6 +15,7 @@ use crate::certificates;
 use crate::infra::host::{EXEC_MODE, GUARD_MODE, guard};
 use crate::infra::shutdown_manager;
 use crate::program::args::{Args, Cli, Command};
+use crate::program::input_file;
 use crate::program::logging;
 use crate::program::settings::{Settings, Surroundings};
 
@@ -138,7 +139,8 @@ impl Signals {
                 _ = self.interrupt.recv() => return Event::Stop("SIGINT"),
                 _ = self.hangup.recv() => return Event::Reload,
                 () = tokio::time::sleep(CONFIG_POLL) => {
-                    let now = tokio::fs::read(&self.config.path).await.ok();
+                    let path = self.config.path.clone();
+                    let now = tokio::task::spawn_blocking(move || input_file::read(&path).ok()).await.ok().flatten();
                     if self.config.has_changed(now) {
                         return Event::Reload;
                     }
@@ -165,7 +167,7 @@ struct ConfigFile {
 
 impl ConfigFile {
     fn new(path: &Path) -> Self {
-        let used = std::fs::read(path).ok();
+        let used = input_file::read(path).ok();
         Self { path: path.to_owned(), last: used.clone(), used }
     }
 

@@ -4,14 +4,12 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use gateway_shared::resources::decode;
+use gateway_shared::yaml::{FILE_BYTES, Limit};
 
 use crate::exit::{Exit, Failure};
 
 /// The extensions a folder is searched for, as kubectl does.
 const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
-
-/// The most bytes read from one file or from stdin: manifests are far smaller, and memory is finite.
-const LIMIT: u64 = 512 << 20;
 
 /// A file that was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,6 +68,7 @@ impl<'a> Reader<'a> {
         }
         let name = path.display().to_string();
         let file = std::fs::File::open(path).map_err(|error| bad(format!("{name}: {}", in_words(&error))))?;
+        within_limit(&name, file.metadata().map_or(0, |metadata| metadata.len()))?;
         Ok(SourceFile { path: Some(path.to_path_buf()), ..read(name, file)? })
     }
 
@@ -84,15 +83,18 @@ impl<'a> Reader<'a> {
 /// Reads all of `source`, which has to be text.
 fn read(name: String, source: impl Read) -> Result<SourceFile, Failure> {
     let mut bytes = Vec::new();
-    let read = source.take(LIMIT + 1).read_to_end(&mut bytes);
+    let read = source.take(FILE_BYTES + 1).read_to_end(&mut bytes);
     read.map_err(|error| bad(format!("{name}: {}", in_words(&error))))?;
-    if bytes.len() as u64 > LIMIT {
-        return Err(bad(format!("{name}: more than {} MiB; that is no manifest", LIMIT >> 20)));
-    }
+    within_limit(&name, bytes.len() as u64)?;
     match decode::text(&bytes) {
         Ok(text) => Ok(SourceFile { name, path: None, text: text.to_owned() }),
         Err((line, why)) => Err(bad(format!("{name}:{line}: {why}"))),
     }
+}
+
+/// Refuses a file that is too large.
+fn within_limit(name: &str, bytes: u64) -> Result<(), Failure> {
+    if bytes > FILE_BYTES { Err(bad(format!("{name}: {}", Limit::FileBytes))) } else { Ok(()) }
 }
 
 /// The manifests in `folder` and below, sorted by path. Hidden files are skipped, since editors create them. Symlinks

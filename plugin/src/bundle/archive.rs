@@ -8,14 +8,18 @@ use std::path::Path;
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
+use gateway_shared::yaml;
 
 use crate::exit::{Exit, Failure};
 
 /// File contents by file name.
 pub type Texts = BTreeMap<String, String>;
 
-/// The maximum unpacked size that is read, to guard against decompression bombs.
+/// The maximum unpacked size, to guard against decompression bombs.
 const LIMIT: u64 = 2 << 30;
+
+/// The maximum number of values in one JSON file of the archive.
+const VALUES: u64 = 25_000_000;
 
 /// Writes `texts` to the new file `path`, which only its owner may read. `seconds` is their modification time.
 ///
@@ -48,23 +52,30 @@ pub fn write(path: &Path, texts: &Texts, seconds: u64) -> Result<(), Failure> {
 /// Reads the files in the archive `path`.
 ///
 /// # Errors
-/// When the file doesn't exist, or isn't an archive.
+/// When the file doesn't exist, isn't an archive, or exceeds a limit.
 pub fn read(path: &Path) -> Result<Texts, Failure> {
     let failed = |error: std::io::Error| {
         Failure::new(Exit::BadInput, format!("{} can't be read: {error}", path.display()))
             .hint("it has to be an archive that `kubectl gateway bundle` made")
     };
+    let refused = |why: String| Failure::new(Exit::BadInput, format!("{}: {why}", path.display()));
     let mut archive = tar::Archive::new(GzDecoder::new(File::open(path).map_err(failed)?).take(LIMIT));
     let mut texts = Texts::new();
     for entry in archive.entries().map_err(failed)? {
         let mut entry = entry.map_err(failed)?;
+        if entry.raw_file_position().saturating_add(entry.size()) > LIMIT {
+            return Err(refused(format!("it unpacks to more than the limit of {} GiB", LIMIT >> 30)));
+        }
         if !entry.header().entry_type().is_file() {
             continue;
         }
         let name = entry.path().map_err(failed)?.to_string_lossy().into_owned();
         let mut text = String::new();
+        let room = text.try_reserve_exact(usize::try_from(entry.size()).unwrap_or(usize::MAX));
+        room.map_err(|_| refused(format!("{name}: there is not enough memory for its {} bytes", entry.size())))?;
         entry.read_to_string(&mut text).map_err(failed)?;
         let name = name.split_once('/').map_or(name.as_str(), |(_, name)| name).to_owned();
+        yaml::check_json(&text, VALUES).map_err(|limit| refused(format!("{name}: {limit}")))?;
         texts.insert(name, text);
     }
     Ok(texts)

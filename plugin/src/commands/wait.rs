@@ -201,7 +201,8 @@ fn how_it_goes(standings: &[Progress], reports: &[Report]) -> String {
 fn in_files(files: &[SourceFile], default: &str) -> Result<Vec<Question>, Failure> {
     let mut questions = Vec::new();
     for SourceFile { name, text, path: _ } in files {
-        for document in serde_yaml::Deserializer::from_str(text) {
+        let documents = gateway_shared::yaml::documents(text);
+        for document in documents.map_err(|error| Failure::new(Exit::BadInput, format!("{name}: {error}")))? {
             let document = Value::deserialize(document)
                 .map_err(|error| Failure::new(Exit::BadInput, format!("{name}: {error}")))?;
             let items = document.get("items").and_then(Value::as_sequence).cloned();

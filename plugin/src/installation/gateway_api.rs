@@ -167,7 +167,7 @@ impl Bundle {
 fn objects_in(file: &SourceFile) -> Result<Vec<InstallObject>, Failure> {
     let bad = |message: String| Failure::new(Exit::BadInput, format!("{}: {message}", file.name));
     let mut objects = Vec::new();
-    for document in serde_yaml::Deserializer::from_str(&file.text) {
+    for document in gateway_shared::yaml::documents(&file.text).map_err(|error| bad(error.to_string()))? {
         let mut content =
             Value::deserialize(document).map_err(|error| bad(format!("no definitions of the Gateway API: {error}")))?;
         if content.is_null() {

@@ -11,6 +11,7 @@ use serde_json::{Map, Value};
 use super::questions::{Issuer, ModuleSource, image_url};
 use super::read::{Read, ReadKind};
 use crate::reading::read;
+use crate::yaml;
 
 /// The result of a fetch, or an error message.
 pub type Answer<T> = Result<Arc<T>, Arc<str>>;
@@ -82,8 +83,11 @@ impl Externals {
             oidc: Map<String, Value>,
             wasm: Map<String, Value>,
         }
-        let File { oidc, wasm } = serde_yaml::from_str::<Option<File>>(text)
-            .map_err(|wrong| format!("{wrong}; it holds answers by URL under `oidc` and `wasm`"))?
+        let File { oidc, wasm } = yaml::file::<Option<File>>(text)
+            .map_err(|wrong| match wrong {
+                yaml::Error::Limit(limit) => limit.to_string(),
+                yaml::Error::Syntax(wrong) => format!("{wrong}; it holds answers by URL under `oidc` and `wasm`"),
+            })?
             .unwrap_or_default();
         let module = |url: &str| if url.starts_with("http") { url.to_owned() } else { image_url(url) };
         Ok(Self {

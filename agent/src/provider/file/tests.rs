@@ -427,3 +427,21 @@ async fn a_file_that_is_broken_when_an_agent_starts_has_what_an_earlier_one_read
     replace(&path, &namespace("b"));
     remembering(folder.path(), memory).await.has(&["b", "d"]).await;
 }
+
+#[tokio::test]
+async fn a_file_that_exceeds_a_limit_keeps_its_previous_objects() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("a.yaml");
+    std::fs::write(&file, namespace("one")).unwrap();
+    let mut watched = watched(folder.path()).await;
+    let mut refused_with = async |limit: &str| {
+        let is_refused =
+            |now: &Option<Arc<Loaded>>| now.iter().flat_map(|it| it.errors.iter()).any(|it| it.message.contains(limit));
+        let now = tokio::time::timeout(Duration::from_secs(60), watched.loaded.wait_for(is_refused)).await;
+        assert_eq!(names(now.unwrap().unwrap().as_ref().unwrap()), ["one"]);
+    };
+    replace(&file, &format!("{}a: &a {}\nb: [{}]", namespace("two"), "x".repeat(100_000), "*a,".repeat(2000)));
+    refused_with("aliases expand to more than the limit of 128 MiB").await;
+    std::fs::File::options().write(true).open(&file).unwrap().set_len(1 << 30).unwrap();
+    refused_with("larger than the limit of 128 MiB").await;
+}

@@ -246,7 +246,7 @@ impl Scanner {
             self.earlier = Some(Arc::new(self.store.resources().clone()));
         }
         for (path, stamp) in files {
-            let content = std::fs::read(&path);
+            let content = crate::program::input_file::read(&path);
             let differs = self.store.read(&path, content.as_deref().map_err(ToString::to_string), now);
             if differs && let Some(content) = content.ok().filter(|_| self.store.is_whole(&path)) {
                 self.memory.keep(&path, &content);

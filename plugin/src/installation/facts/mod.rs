@@ -242,7 +242,7 @@ impl ControlPlane {
 
 /// The controller name in a control plane's ConfigMap.
 fn controller_name(config_map: &Value) -> Option<String> {
-    let file: serde_yaml::Value = serde_yaml::from_str(&text(config_map, &["data", CONFIG_KEY])?).ok()?;
+    let file: serde_yaml::Value = gateway_shared::yaml::embedded(&text(config_map, &["data", CONFIG_KEY])?).ok()?;
     let said = file.get("gateway").and_then(|gateway| gateway.get("controllerName"));
     Some(said.and_then(serde_yaml::Value::as_str).unwrap_or(DEFAULT_CONTROLLER).to_owned())
 }

@@ -13,6 +13,7 @@ use crate::explain::subject::Subject;
 use crate::ir::patch::{JsonPatchOp, JsonPatchOperation};
 use crate::merge;
 use crate::resources::decode::documents;
+use crate::yaml::Budget;
 
 /// Applies `patch` to its object in `text`; `None` if the text doesn't contain the object. With duplicates the last one
 /// wins, as when they are applied in order.
@@ -81,6 +82,7 @@ pub fn line_of(text: &str, object: &Subject, path: &str) -> Option<usize> {
 
 /// Parses a JSON or YAML document.
 fn read(text: &str) -> Option<Value> {
+    Budget::of_files().admit(&[text]).ok()?;
     serde_json::from_str(text).or_else(|_| serde_yaml::from_str(text)).ok()
 }
 

@@ -6,12 +6,10 @@ use super::{merge, to_yaml};
 use crate::api::envoy_proxy::bootstrap::{BootstrapType, ProxyBootstrap};
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::ir::patch::JsonPatchOperation;
+use crate::yaml;
 
 /// The reason of every fault found here.
 const INVALID: &str = "Invalid";
-
-/// The limit on opening brackets in a value to merge: parsing YAML takes time quadratic in the number of open brackets.
-const BRACKETS: usize = 2000;
 
 /// The bootstrap text after applying the overrides `said` to `document`.
 ///
@@ -33,12 +31,10 @@ fn changed(mut document: Value, said: &ProxyBootstrap) -> Result<String, Vec<Dia
             .ok_or_else(|| fault("there is nothing to replace the bootstrap with; write a value".to_owned())),
         BootstrapType::Merge => {
             let Some(over) = value else { return Ok(to_yaml(&document)) };
-            if over.matches(['[', '{']).count() > BRACKETS {
-                return Err(fault(format!(
-                    "it has more than {BRACKETS} brackets; indent its lists and objects instead"
-                )));
-            }
-            let over = serde_yaml::from_str(over).map_err(|error| fault(format!("it is no YAML: {error}")))?;
+            let over = yaml::embedded(over).map_err(|error| match error {
+                yaml::Error::Limit(limit) => fault(limit.to_string()),
+                yaml::Error::Syntax(error) => fault(format!("it is no YAML: {error}")),
+            })?;
             let merged = merge::merged(&document, &over).map_err(|error| fault(format!("no bootstrap: {error}")))?;
             Ok(to_yaml(&merged))
         }

@@ -3,10 +3,15 @@
 use std::collections::HashMap;
 
 use granit_parser::{Event, Parser};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The length of the longest path that has a line. Every field below a key repeats that key in its path.
+const LONGEST_PATH: usize = 1024;
 
 /// The lines of the fields of one document, by path.
 pub(super) struct Lines {
-    by_path: HashMap<String, usize>,
+    /// By the hash of the path.
+    by_path: HashMap<u64, usize>,
     first: usize,
 }
 
@@ -38,14 +43,14 @@ impl Lines {
                 Some(Frame::Sequence { path, next }) => {
                     let item = format!("{path}[{next}]");
                     *next += 1;
-                    by_path.insert(item.clone(), line);
+                    by_path.insert(xxh3_64(item.as_bytes()), line);
                     item
                 }
                 Some(Frame::Mapping { path, key }) => match key.take() {
                     Some(key) => join(path, &key),
                     None => {
                         let name = if let Event::Scalar(text, ..) = &event { text.to_string() } else { String::new() };
-                        by_path.insert(join(path, &name), line);
+                        by_path.insert(xxh3_64(join(path, &name).as_bytes()), line);
                         *key = Some(name);
                         if opens.is_none() {
                             continue;
@@ -55,6 +60,7 @@ impl Lines {
                     }
                 },
             };
+            let path = if path.len() > LONGEST_PATH { String::from("?") } else { path };
             match opens {
                 Some(true) => stack.push(Frame::Mapping { path, key: None }),
                 Some(false) => stack.push(Frame::Sequence { path, next: 0 }),
@@ -68,7 +74,7 @@ impl Lines {
     pub(super) fn line(&self, path: &str) -> usize {
         let mut path = path;
         loop {
-            if let Some(line) = self.by_path.get(path) {
+            if let Some(line) = self.by_path.get(&xxh3_64(path.as_bytes())) {
                 return *line;
             }
             match path.rfind(['.', '[']).and_then(|end| path.get(..end)) {

@@ -1,6 +1,8 @@
 //! Input that is no manifest, or not quite: the plugin says what is wrong and where, ends with 65, and never panics.
 #![expect(clippy::unwrap_used, reason = "a test that can't go on has failed")]
 
+mod limits;
+
 use std::ffi::OsString;
 use std::time::{Duration, Instant};
 

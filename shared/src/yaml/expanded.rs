@@ -1,0 +1,130 @@
+//! Measures a text with its aliases expanded. It uses the parser that reads the text afterwards, so both resolve each
+//! alias to the same anchor.
+
+use std::collections::HashSet;
+use std::fmt;
+
+use serde::de::{self, DeserializeSeed, Deserializer, EnumAccess, MapAccess, SeqAccess, VariantAccess as _, Visitor};
+
+use super::{Error, Limit, Size};
+
+/// Adds the expanded size of `text` to `used`, if it has aliases.
+pub(super) fn charge(text: &str, used: &mut Size, most: Size) -> Result<(), Error> {
+    if !may_have_aliases(text) {
+        return Ok(());
+    }
+    let number = text.split(|sign: char| !sign.is_ascii_digit()).map(str::len).max().unwrap_or_default();
+    let mut meter = Meter { used: *used, most, number };
+    let measured = serde_yaml::Deserializer::from_str(text).try_for_each(|document| meter.deserialize(document));
+    match measured {
+        _ if meter.used.bytes > most.bytes => Err(Limit::ExpandedBytes(most.bytes).into()),
+        _ if meter.used.values > most.values => Err(Limit::ExpandedValues(most.values).into()),
+        Err(error) if error.to_string().starts_with("repetition limit") => Err(Limit::Repetitions.into()),
+        // A text that is refused isn't parsed, so only these are charged.
+        other => {
+            *used = meter.used;
+            other.map_err(Error::Syntax)
+        }
+    }
+}
+
+/// Counts the values of JSON until there are more than `most`, and returns whether all of `text` was JSON.
+pub(super) fn json_values(text: &str, most: u64) -> (u64, bool) {
+    let mut meter =
+        Meter { used: Size { bytes: 0, values: 0 }, most: Size { bytes: u64::MAX, values: most }, number: 0 };
+    let mut json = serde_json::Deserializer::from_str(text);
+    let is_json = meter.deserialize(&mut json).and_then(|()| json.end()).is_ok();
+    (meter.used.values, is_json)
+}
+
+/// Whether some name follows both a `&` and a `*`.
+fn may_have_aliases(text: &str) -> bool {
+    let names = |mark: char| {
+        let name = |rest| str::split(rest, |sign: char| !(sign.is_ascii_alphanumeric() || "-_".contains(sign))).next();
+        text.split(mark).skip(1).filter_map(name).filter(|name| !name.is_empty())
+    };
+    let mut anchors = HashSet::new();
+    for name in names('&') {
+        anchors.insert(name);
+        // Measuring is cheaper than remembering any number of names.
+        if anchors.len() > 10_000 {
+            return true;
+        }
+    }
+    !anchors.is_empty() && names('*').any(|name| anchors.contains(name))
+}
+
+/// Visits every value, keeps none, and fails once it has seen too much.
+struct Meter {
+    used: Size,
+    most: Size,
+    /// The bytes that a number is charged: a visitor doesn't see how long it was written.
+    number: usize,
+}
+
+impl Meter {
+    fn add<E: de::Error>(&mut self, bytes: usize) -> Result<(), E> {
+        self.used = Size { bytes: self.used.bytes.saturating_add(bytes as u64), values: self.used.values + 1 };
+        let fits = self.used.bytes <= self.most.bytes && self.used.values <= self.most.values;
+        if fits { Ok(()) } else { Err(E::custom("too large")) }
+    }
+}
+
+impl<'de> DeserializeSeed<'de> for &mut Meter {
+    type Value = ();
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
+        deserializer.deserialize_any(self)
+    }
+}
+
+/// Generates the visitor's methods for numbers and booleans.
+macro_rules! numbers {
+    ($($method:ident: $type:ty),+) => {
+        $(fn $method<E: de::Error>(self, _: $type) -> Result<(), E> {
+            self.add(self.number)
+        })+
+    };
+}
+
+impl<'de> Visitor<'de> for &mut Meter {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("any value")
+    }
+
+    numbers!(visit_bool: bool, visit_i64: i64, visit_u64: u64, visit_i128: i128, visit_u128: u128, visit_f64: f64);
+
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<(), E> {
+        self.add(text.len())
+    }
+
+    fn visit_unit<E: de::Error>(self) -> Result<(), E> {
+        self.add(0)
+    }
+
+    fn visit_none<E: de::Error>(self) -> Result<(), E> {
+        self.add(0)
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
+        self.add(0)?;
+        while items.next_element_seed(&mut *self)?.is_some() {}
+        Ok(())
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<(), A::Error> {
+        self.add(0)?;
+        while fields.next_key_seed(&mut *self)?.is_some() {
+            fields.next_value_seed(&mut *self)?;
+        }
+        Ok(())
+    }
+
+    /// A value with a `!tag`.
+    fn visit_enum<A: EnumAccess<'de>>(self, tagged: A) -> Result<(), A::Error> {
+        let ((), value) = tagged.variant_seed(&mut *self)?;
+        value.newtype_variant_seed(self)
+    }
+}

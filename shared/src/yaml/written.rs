@@ -1,0 +1,71 @@
+//! Checks the size and depth of a text as it is written, with a streaming parser that keeps nothing.
+
+use granit_parser::{ErrorKind, Event, Parser};
+
+use super::{BRACKETS, DEPTH, FILE_BYTES, Limit, expanded};
+
+/// The characters that end a line in YAML 1.1.
+const LINE_ENDS: [char; 5] = ['\n', '\r', '\u{85}', '\u{2028}', '\u{2029}'];
+
+/// Checks that `documents` have at most `most` values together. Most texts need no parsing for that.
+pub(super) fn check(documents: &[&str], most: u64) -> Result<(), (usize, Limit)> {
+    if documents.iter().map(|text| text.len() as u64).sum::<u64>() > FILE_BYTES {
+        return Err((0, Limit::FileBytes));
+    }
+    let may_exceed = documents.iter().map(|text| upper_bound(text)).sum::<u64>() > most;
+    let mut total = 0;
+    for (index, text) in documents.iter().enumerate() {
+        if has_tag_directive(text) {
+            return Err((index, Limit::TagDirective));
+        }
+        if may_exceed || brackets(text) > BRACKETS {
+            total += values(text, most - total).map_err(|limit| (index, limit))?;
+        }
+        if total > most {
+            return Err((index, Limit::Values(most)));
+        }
+    }
+    Ok(())
+}
+
+/// The number of opening brackets, in strings too.
+pub(super) fn brackets(text: &str) -> usize {
+    text.bytes().filter(|byte| matches!(byte, b'[' | b'{')).count()
+}
+
+/// An upper bound of the values in `text`: each one needs an indicator, and an indicator makes at most three.
+fn upper_bound(text: &str) -> u64 {
+    let indicators = text.bytes().filter(|byte| matches!(byte, b',' | b':' | b'-' | b'?' | b'[' | b'{')).count();
+    1 + 3 * indicators as u64
+}
+
+fn has_tag_directive(text: &str) -> bool {
+    let starts_line = |before: &str| before.trim_start_matches('\u{feff}').is_empty() || before.ends_with(LINE_ENDS);
+    text.contains("%TAG") && text.match_indices("%TAG").any(|(at, _)| text.get(..at).is_some_and(starts_line))
+}
+
+/// Counts the values up to the first syntax error, and stops once there are more than `most`.
+fn values(text: &str, most: u64) -> Result<u64, Limit> {
+    let (as_json, is_json) = expanded::json_values(text, most);
+    if is_json || as_json > most {
+        return Ok(as_json);
+    }
+    let (mut count, mut depth) = (0, 0_usize);
+    for event in Parser::new_from_str(text) {
+        match event {
+            Ok((Event::MappingStart(..) | Event::SequenceStart(..), _)) => (count, depth) = (count + 1, depth + 1),
+            Ok((Event::MappingEnd | Event::SequenceEnd, _)) => depth = depth.saturating_sub(1),
+            Ok((Event::Scalar(..) | Event::Alias(..), _)) => count += 1,
+            Ok(_) => {}
+            Err(error) if matches!(error.kind(), ErrorKind::RecursionLimitExceeded) => return Err(Limit::Depth),
+            Err(_) => break,
+        }
+        if depth > DEPTH {
+            return Err(Limit::Depth);
+        }
+        if count > most {
+            break;
+        }
+    }
+    Ok(count.max(as_json))
+}
