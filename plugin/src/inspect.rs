@@ -11,8 +11,8 @@ use gateway_shared::inspect::traffic::{Sample, Silent};
 use gateway_shared::proto::v1::inspect_client::InspectClient;
 use gateway_shared::proto::v1::logs_response::What;
 use gateway_shared::proto::v1::{
-    BootstrapRequest, BootstrapResponse, LogLevelsRequest, LogsRequest, RepresentationRequest, ResourcesRequest,
-    Target, TrafficRequest,
+    BootstrapRequest, BootstrapResponse, ConfigurationRequest, LogLevelsRequest, LogsRequest, RepresentationRequest,
+    ResourcesRequest, Target, TrafficRequest,
 };
 use serde_json::Value;
 use tonic::{Response, Status, Streaming};
@@ -65,6 +65,15 @@ impl Live<'_> {
         let read = bootstraps.into_iter().map(|(proxy, bootstrap)| Ok((proxy, document(&bootstrap)?)));
         let unknown = unknown.into_iter().map(|(proxy, why)| Silent { proxy, why });
         Ok((read.collect::<Result<_, Failure>>()?, unknown.collect()))
+    }
+
+    /// Gets the agent's configuration, redacted.
+    ///
+    /// # Errors
+    /// When the agent is unreachable, times out, refuses, or is too old to send it.
+    pub fn configuration(&self) -> Result<Value, Failure> {
+        let answer = self.inspect(|mut client| async move { client.configuration(ConfigurationRequest {}).await })?;
+        document(&answer.into_inner().configuration)
     }
 
     /// Gets the IR of a Gateway's fleet, or of all fleets.

@@ -1,14 +1,19 @@
 //! Redacts keys, tokens and passwords from objects and texts before they leave a cluster.
+//!
+//! This file hides values with sensitive names in what the plugin prints. A support bundle is given to other people, so
+//! the modules below apply an allow-list to it.
+
+mod allowed;
+pub mod fields;
+pub mod logs;
+pub mod messages;
+pub mod objects;
+pub mod placeholders;
 
 use std::sync::LazyLock;
 
 use regex::Regex;
 use serde_json::Value;
-
-use crate::api::any_object::AnyObject;
-use crate::api::kinds::ObjectKind;
-use crate::gatewayapi::secrets::redacted::redacted;
-use crate::resources::decode;
 
 /// The placeholder for a redacted value.
 pub const REDACTED: &str = "redacted";
@@ -41,25 +46,6 @@ const FROM_SECRETS: [&str; 10] = [
 
 /// The private members of a JSON web key, and `k` of a symmetric key.
 const PRIVATE_JWK: [&str; 7] = ["d", "p", "q", "dp", "dq", "qi", "k"];
-
-/// Removes secrets and server-managed metadata from the manifest of an object of `kind`.
-pub fn object(kind: ObjectKind, manifest: &mut Value) {
-    if kind == ObjectKind::Secret {
-        // A Secret that can't be decoded is dropped.
-        *manifest = match decode::object(kind, manifest) {
-            Ok(AnyObject::Secret(secret)) => AnyObject::from(redacted(&secret)).manifest().unwrap_or_default(),
-            _ => Value::Null,
-        };
-        return;
-    }
-    if let Some(metadata) = manifest.get_mut("metadata").and_then(Value::as_object_mut) {
-        metadata.remove("managedFields");
-        if let Some(annotations) = metadata.get_mut("annotations").and_then(Value::as_object_mut) {
-            annotations.remove(LAST_APPLIED);
-        }
-    }
-    cover(manifest);
-}
 
 /// Redacts data from Secrets in the JSON of an IR or an Envoy resource.
 pub fn translated(document: &mut Value) {
@@ -144,38 +130,6 @@ fn without_private_keys(text: &str) -> Option<String> {
     Some(set.to_string())
 }
 
-/// Redacts a proxy's log like any text, and also URL queries. `debug` and `trace` lines and crash dumps are dropped,
-/// because they contain whole requests.
-pub fn proxy_log(log: &str) -> String {
-    let (mut covered, mut is_verbose) = (String::new(), false);
-    for line in log.lines() {
-        if line.starts_with('[') {
-            is_verbose = line.contains("][debug][") || line.contains("][trace][");
-        }
-        if let Ok(mut request @ Value::Object(_)) = serde_json::from_str(line) {
-            cover_request(&mut request);
-            covered.extend([&request.to_string(), "\n"]);
-        } else if !is_verbose && !line.starts_with([' ', '\t', '\'']) {
-            covered.extend([&behind(line, "?", |query| query.find(' ')), "\n"]);
-        }
-    }
-    text(&covered)
-}
-
-/// Redacts queries and fields with sensitive names in an access log entry.
-fn cover_request(value: &mut Value) {
-    match value {
-        Value::Object(fields) => {
-            for (name, value) in fields {
-                if is_secret(name) { blank(value, REDACTED) } else { cover_request(value) }
-            }
-        }
-        Value::Array(items) => items.iter_mut().for_each(cover_request),
-        Value::String(text) => *text = behind(text, "?", |_| None),
-        _ => {}
-    }
-}
-
 /// [`text`] in place. Skips most values, such as names and numbers: everything it redacts contains a space, a `"` or an
 /// `@`.
 fn cover_text(value: &mut String) {
@@ -222,6 +176,9 @@ fn behind(line: &str, mark: &str, length: impl Fn(&str) -> Option<usize>) -> Str
 }
 
 #[cfg(test)]
+mod bundle_tests;
+
+#[cfg(test)]
 mod tests {
     use serde_json::json;
 
@@ -231,12 +188,11 @@ mod tests {
     fn values_with_telling_names_are_covered_wherever_they_stand() {
         let mut route = json!({
             "kind": "HTTPRoute",
-            "metadata": {"name": "r", "managedFields": [1], "annotations": {"kubectl.kubernetes.io/last-applied-configuration": "hush"}},
             "spec": {"rules": [{"filters": [{"requestHeaderModifier": {"set": [
                 {"name": "Authorization", "value": "Basic hush"}, {"name": "x-shop", "value": "shown"},
             ]}}]}], "env": [{"name": "DB_PASSWORD", "value": "hush"}], "redis": {"url": "redis://u:hush@db:6379/0"}},
         });
-        object(ObjectKind::HttpRoute, &mut route);
+        cover(&mut route);
         let told = route.to_string();
         assert!(
             !told.contains("hush") && told.contains("shown") && told.contains("redis://redacted@db:6379/0"),
@@ -257,13 +213,6 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_that_can_not_be_read_is_not_shown() {
-        let mut secret = json!({"kind": "Secret", "metadata": {"name": "s"}, "data": {"a": 7}});
-        object(ObjectKind::Secret, &mut secret);
-        assert_eq!(secret, Value::Null);
-    }
-
-    #[test]
     fn credentials_go_in_whatever_shape_they_stand() {
         let mut written = serde_json::json!([
             {"name": "X-Api-Key", "values": ["HUSH"]},
@@ -276,23 +225,6 @@ mod tests {
         assert!(!written.to_string().contains("HUSH"), "{written}");
         assert_eq!(written[2], "redis: {password: \"redacted\", port: 1}\n");
         assert_eq!(written[3], r#"["PathPrefix /, header x-user ann, header x-api-key redacted", "next"]"#);
-    }
-
-    #[test]
-    fn a_proxy_s_log_tells_no_query_and_no_header() {
-        let log = r#"'cookie', 'hush'
-[12:00][7][trace][http] completed header: key=cookie value=hush
-value: "hush"
-{"path":"/s?f={\"a\":1}&t=hush","x-api-key":"hush","status":302}
-[12:01] "GET /s?q="a"&t=hush HTTP/1.1" 200
-[12:02][7][critical][backtrace] Caught Segmentation fault
-    'x-key', 'hush'
-"#;
-        let covered = r#"{"path":"/s?redacted","x-api-key":"redacted","status":302}
-[12:01] "GET /s?redacted HTTP/1.1" 200
-[12:02][7][critical][backtrace] Caught Segmentation fault
-"#;
-        assert_eq!(proxy_log(log), covered);
     }
 
     #[test]

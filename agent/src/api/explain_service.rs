@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use gateway_shared::api::envoy_gateway::EnvoyGateway;
 use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::explain::extension_kind::{EXTENSION, meant};
@@ -69,6 +70,8 @@ pub struct ExplainService {
     pub authors: WriteTimeSource,
     /// Previews the effect of manifests.
     pub previews: Previews,
+    /// The configuration file that the agent runs with.
+    pub configuration: Arc<EnvoyGateway>,
     /// The extension server kinds.
     pub extensions: Arc<[GroupVersionKind]>,
     /// Access control.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
+use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::explain::facts::concern::{self, Concern};
 use gateway_shared::explain::question::{Kind, Question};
 use gateway_shared::explain::report::Subject;
@@ -15,13 +16,16 @@ use gateway_shared::inspect::levels::{LogLevelList, requests};
 use gateway_shared::inspect::representation;
 use gateway_shared::inspect::resources::{self, ResourceList};
 use gateway_shared::inspect::traffic::{Sample, Silent};
+use gateway_shared::install::CONFIG_MAP;
 use gateway_shared::proto::v1::inspect_server::{Inspect, InspectServer};
 use gateway_shared::proto::v1::logs_response::What;
 use gateway_shared::proto::v1::{
-    BootstrapRequest, BootstrapResponse, LogLevelsRequest, LogLevelsResponse, LogsRequest, LogsResponse,
-    RepresentationRequest, RepresentationResponse, ResourcesRequest, ResourcesResponse, Target, TrafficRequest,
-    TrafficResponse,
+    BootstrapRequest, BootstrapResponse, ConfigurationRequest, ConfigurationResponse, LogLevelsRequest,
+    LogLevelsResponse, LogsRequest, LogsResponse, RepresentationRequest, RepresentationResponse, ResourcesRequest,
+    ResourcesResponse, Target, TrafficRequest, TrafficResponse,
 };
+use gateway_shared::redaction::fields;
+use gateway_shared::redaction::placeholders::Placeholders;
 use gateway_shared::xds::table::ResourceType;
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
@@ -122,6 +126,19 @@ async fn concern_of(
 
 #[tonic::async_trait]
 impl Inspect for InspectService {
+    async fn configuration(
+        &self,
+        request: Request<ConfigurationRequest>,
+    ) -> Result<Response<ConfigurationResponse>, Status> {
+        let (visitor, ConfigurationRequest {}) = self.known.receive(request).await?;
+        let translated = self.known.translated().await?;
+        let config = &translated.outcome.config;
+        visitor.needs(&Right::to("get", ObjectKind::ConfigMap, &config.controller_namespace, CONFIG_MAP)).await?;
+        let mut configuration = config.with_extras(&self.known.configuration);
+        fields::redact(&mut configuration, &mut Placeholders::default());
+        Ok(Response::new(ConfigurationResponse { configuration: configuration.to_string().into() }))
+    }
+
     type TrafficStream = Answers<TrafficResponse>;
 
     async fn traffic(&self, request: Request<TrafficRequest>) -> Result<Response<Self::TrafficStream>, Status> {

@@ -19,8 +19,8 @@ Examples:
   # Of an agent on this host, with the manifests that it reads:
   {name} bundle -f manifests/ --agent local -o problem.tar.gz
 
-In it are the objects that the gateway reads, what the agent says about each, its log, and a list of what could not be read. Private
-keys, tokens, passwords and values of Secrets are taken out; look at it nevertheless before you give it to somebody.
+A bundle has the objects that the gateway reads, the agent's configuration, reports and log, and a list of what could not be read.
+Only allow-listed fields stay in clear, such as names, labels, hostnames, paths and addresses. Review it before you share it.
 ")]
 pub struct Bundle {
     /// The file to write [default: gateway-bundle-TIME.tar.gz]

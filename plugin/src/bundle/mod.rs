@@ -1,6 +1,7 @@
 //! An archive of a control plane's objects and the agent's responses, which can be queried without a cluster.
 
 pub mod archive;
+pub(crate) mod contents;
 pub mod recorded;
 
 /// The archive's metadata: a [`Recording`](gateway_shared::explain::report::Recording).

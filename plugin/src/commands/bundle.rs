@@ -6,8 +6,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_shared::config::{Config, DEFAULT_CONTROLLER_NAMESPACE};
 use gateway_shared::explain::extension_kind::EXTENSION;
 use gateway_shared::explain::question::Question;
 use gateway_shared::explain::report::{API_VERSION, Missing, Recording};
@@ -19,27 +21,24 @@ use gateway_shared::proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, LogLines, LogsRequest, ProxiesRequest, ResourcesRequest,
     StatusRequest, VersionResponse,
 };
-use gateway_shared::redaction::{self, REDACTED};
-use gateway_shared::resources::references::named_in;
+use gateway_shared::redaction::REDACTED;
+use gateway_shared::redaction::objects::{BY_REFERENCE, referenced};
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::api::{Api, LogParams};
-use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::inspect::logs::{self, Logged};
 use crate::args::bundle::Bundle;
 use crate::args::connection::Connection;
 use crate::bundle::archive::{self, Texts};
-use crate::bundle::{
-    ABOUT, BOOTSTRAPS, CONFIGURATION, GRAPH, HELD, LEVELS, LOGS, OBJECTS, PROXIES, REPORTS, SERVED, STATUS, TRAFFIC,
-    VERSION,
-};
+use crate::bundle::contents::{Contents, Redacted, written};
+use crate::bundle::{ABOUT, BOOTSTRAPS, GRAPH, HELD, LEVELS, PROXIES, REPORTS, SERVED, STATUS, TRAFFIC, VERSION};
 use crate::client::{AgentLocation, Live};
 use crate::cluster::{self, Cluster};
 use crate::exit::{Exit, Failure, Outcome};
 use crate::input::Reader;
 use crate::installation::live;
-use crate::offline::{self, Read};
+use crate::offline::{self, Configuration, Read};
 use crate::render::printer::Printer;
 
 /// How long traffic is sampled. Envoy merges its latency histograms every five seconds.
@@ -69,96 +68,99 @@ pub fn run(asked: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     }
     let at = offline::now().ok_or_else(|| Failure::new(Exit::Undetermined, "nobody knows what time it is"))?;
     let live = Live::new(agent)?;
-    let mut made = Made::default();
+    let mut made = Contents::default();
     printer.note("asking the agent");
     of_agent(&live, &mut made);
     if *with_proxies {
         printer.note("reading the proxies' logs and bootstraps");
         of_proxies(&live, &agent.connection, &mut made);
     }
-    if !files.filename.is_empty() {
-        let Read { files: _, objects, configuration } = offline::read(files, reader, printer)?;
-        let objects =
-            objects.found.iter().filter_map(|found| Some((found.object.row(), found.object.manifest().ok()?)));
-        made.objects(objects.collect());
-        made.document(CONFIGURATION, Ok(&*configuration.file));
-    } else if let AgentLocation::Cluster { namespace } = live.way() {
-        printer.note("reading the cluster's objects");
-        cluster::block_on(async {
-            of_cluster(&Cluster::connect(&agent.connection).await?, namespace, &mut made).await;
-            Ok(())
-        })?;
-    } else {
-        made.misses("objects", "they stand in files: name them with -f");
+    let mut namespace = agent.control_plane_namespace.clone();
+    match live.way() {
+        AgentLocation::Cluster { namespace } if files.filename.is_empty() => {
+            printer.note("reading the cluster's objects");
+            cluster::block_on(async {
+                of_cluster(&Cluster::connect(&agent.connection).await?, namespace, &mut made).await;
+                Ok(())
+            })?;
+        }
+        _ => {
+            if made.documents.contains_key(VERSION) {
+                let configuration = live.configuration();
+                made.configuration =
+                    configuration.map_err(|why| made.misses("the agent's configuration", why.to_string())).ok();
+            }
+            let read = (!files.filename.is_empty()).then(|| offline::read(files, reader, printer)).transpose()?;
+            let of_files = read.as_ref().map(|read| &read.configuration);
+            made.configuration =
+                made.configuration.take().or_else(|| of_files.map(|it| it.settings.with_extras(&it.file)));
+            let stated = made.configuration.as_ref().and_then(|it| it.get("x-namespace")?.as_str());
+            if let Some(stated) = stated.filter(|stated| *stated != DEFAULT_CONTROLLER_NAMESPACE) {
+                stated.clone_into(&mut namespace);
+            }
+            match read {
+                Some(read) => from_files(read, &namespace, &mut made),
+                None => made.misses("objects", "a standalone agent reads them from files; pass those with -f"),
+            }
+        }
     }
-    if made.texts.is_empty() {
+    let Redacted { mut texts, missing, altered } = made.redacted(&namespace, at);
+    if texts.is_empty() {
         let failure = Failure::new(Exit::Undetermined, "nothing could be read, so there is nothing to write");
-        return Err(made.missing.iter().fold(failure, |failure, it| failure.hint(format!("{}: {}", it.what, it.why))));
+        return Err(missing.iter().fold(failure, |failure, it| failure.hint(format!("{}: {}", it.what, it.why))));
     }
     let path = output
         .clone()
         .unwrap_or_else(|| PathBuf::from(format!("gateway-bundle-{}.tar.gz", at.to_string().replace(':', "-"))));
-    let Made { mut texts, missing } = made;
     missing.iter().for_each(|Missing { what, why }| printer.warning(&format!("not in it: {what}: {why}")));
+    for object in &altered {
+        printer.warning(&format!(
+            "redaction changes the status of {object}; only `status` and `explain` are exact for it"
+        ));
+    }
     let about = Recording {
         api_version: API_VERSION.to_owned(),
         kind: "Recording".to_owned(),
         at,
         program: env!("CARGO_PKG_VERSION").to_owned(),
         namespace: live.namespace().to_owned(),
-        control_plane_namespace: agent.control_plane_namespace.clone(),
+        control_plane_namespace: namespace,
         files: texts.keys().cloned().collect(),
         missing,
+        altered,
     };
     texts.insert(ABOUT.to_owned(), written(&about));
     archive::write(&path, &texts, u64::try_from(at.unix_seconds()).unwrap_or_default())?;
     printer.data(&format!("{}\n", path.display()))?;
-    printer.note("Keys, tokens and values of Secrets were taken out. Look at it before you give it to somebody.");
+    printer.note("Values were redacted. Names, labels, hostnames, paths and addresses are in clear: review the bundle before you share it.");
     printer.note(&format!("Ask it: kubectl gateway status -A --from {}", path.display()));
     Ok(Exit::Fine)
 }
 
-/// The archive's contents so far.
-#[derive(Default)]
-struct Made {
-    texts: Texts,
-    missing: Vec<Missing>,
+/// Records the objects in files, without the Secrets and ConfigMaps that nothing refers to.
+fn from_files(read: Read, namespace: &str, made: &mut Contents) {
+    let mut found: Vec<AnyObject> = read.objects.found.into_iter().map(|found| found.object).collect();
+    let manifest = |object: &AnyObject| Some((object.row(), object.manifest().ok()?));
+    made.objects = found.iter().filter(|it| !BY_REFERENCE.contains(&it.row())).filter_map(manifest).collect();
+    for kind in BY_REFERENCE {
+        let wanted = wanted(kind, namespace, made);
+        found.retain(|object| object.row() != kind || wanted.contains(&object.key()));
+        made.objects.extend(found.iter().filter(|object| object.row() == kind).filter_map(manifest));
+    }
+    made.from_files = Some(found.into_iter().collect());
 }
 
-impl Made {
-    fn misses(&mut self, what: impl Into<String>, why: impl Into<String>) {
-        self.missing.push(Missing { what: what.into(), why: why.into() });
+/// The Secrets or ConfigMaps that belong in the bundle of a control plane in `namespace`.
+fn wanted(kind: ObjectKind, namespace: &str, made: &Contents) -> BTreeSet<ObjectKey> {
+    let mut keys = referenced(kind, &made.objects, made.configuration.as_ref().unwrap_or(&Value::Null), namespace);
+    if kind == ObjectKind::Secret {
+        keys.extend(SECRETS.iter().map(|name| ObjectKey::new(namespace, name)));
     }
-
-    /// Adds a document, or records why it is missing.
-    fn document<T: Serialize>(&mut self, name: &str, answer: Result<&T, Failure>) {
-        match answer {
-            Ok(document) => drop(self.texts.insert(name.to_owned(), redaction::text(&written(document)))),
-            Err(failure) => self.misses(name, failure.to_string()),
-        }
-    }
-
-    /// Adds objects with their secrets redacted, one list per kind.
-    fn objects(&mut self, objects: Vec<(ObjectKind, Value)>) {
-        for kind in ObjectKind::ALL {
-            let mut items: Vec<Value> =
-                objects.iter().filter(|(of, _)| of == kind).map(|(_, object)| object.clone()).collect();
-            items.iter_mut().for_each(|object| redaction::object(*kind, object));
-            items.retain(|object| !object.is_null());
-            if !items.is_empty() {
-                let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
-                self.texts.insert(format!("{OBJECTS}/{}.json", kind.names().plural), written(&list));
-            }
-        }
-    }
-}
-
-fn written(document: &impl Serialize) -> String {
-    serde_json::to_string_pretty(document).unwrap_or_default() + "\n"
+    keys
 }
 
 /// Records the agent's responses, such as its version, the status and report of every object, and the proxies.
-fn of_agent(live: &Live<'_>, made: &mut Made) {
+fn of_agent(live: &Live<'_>, made: &mut Contents) {
     let version = match live.version() {
         Ok(VersionResponse { version, api_version }) => json!({"version": version, "apiVersion": api_version}),
         // If even the version request fails, the others would too.
@@ -178,8 +180,6 @@ fn of_agent(live: &Live<'_>, made: &mut Made) {
                 Err(failure) => made.misses(format!("explanations of {} objects", some.len()), failure.to_string()),
             }
         }
-        let settings = reports.iter_mut().flat_map(|report| &mut report.policies).filter_map(|it| it.settings.as_mut());
-        settings.for_each(redaction::cover);
         made.document(REPORTS, Ok(&reports));
     }
     made.document(STATUS, status.as_ref().map_err(again));
@@ -198,13 +198,12 @@ fn of_agent(live: &Live<'_>, made: &mut Made) {
 }
 
 /// Records the bootstraps and logs of the proxies.
-fn of_proxies(live: &Live<'_>, connection: &Connection, made: &mut Made) {
-    let bootstraps = live.bootstraps(BootstrapRequest::default()).map(|(mut told, silent)| {
+fn of_proxies(live: &Live<'_>, connection: &Connection, made: &mut Contents) {
+    let bootstraps = live.bootstraps(BootstrapRequest::default()).map(|(told, silent)| {
         silent.into_iter().for_each(|it| made.misses(format!("the bootstrap of {}", it.proxy), it.why));
-        told.values_mut().for_each(redaction::cover);
         told
     });
-    made.document(BOOTSTRAPS, bootstraps.as_ref().map_err(again));
+    made.bootstraps = bootstraps.map_err(|failure| made.misses(BOOTSTRAPS, failure.to_string())).ok();
     let mut logs: Texts = Texts::new();
     let request = LogsRequest { target: None, tail: LOG_LINES.unsigned_abs(), follow: false };
     let read = logs::read(live, connection, request, None, |logged| {
@@ -220,7 +219,7 @@ fn of_proxies(live: &Live<'_>, connection: &Connection, made: &mut Made) {
     if let Err(failure) = read {
         made.misses("the proxies' logs", failure.to_string());
     }
-    made.texts.extend(logs.iter().map(|(proxy, log)| (format!("{LOGS}{proxy}"), redaction::proxy_log(log))));
+    made.proxy_logs = logs;
 }
 
 /// Redacts the values of fields that differ, since some hold credentials.
@@ -258,46 +257,48 @@ fn again(failure: &Failure) -> Failure {
 }
 
 /// Records data from the API server: objects, the configuration, and the state of the control plane.
-async fn of_cluster(cluster: &Cluster, namespace: &str, made: &mut Made) {
+async fn of_cluster(cluster: &Cluster, namespace: &str, made: &mut Contents) {
     // Stop early if the API server is unreachable, or every request would wait for its timeout.
     match cluster.ask("get the version", cluster.client.apiserver_version()).await {
         Ok(info) => made.document("kubernetes.json", Ok(&json!({"version": info.git_version}))),
         Err(failure) => return made.misses("the cluster's objects", failure.to_string()),
     }
-    let mut objects = Vec::new();
-    // Only referenced Secrets and ConfigMaps are read, one by one: most of a cluster's are unrelated.
-    let by_name = [ObjectKind::Secret, ObjectKind::ConfigMap];
-    for kind in ObjectKind::ALL.iter().copied().filter(|kind| !by_name.contains(kind)) {
-        objects.extend(listed(cluster, kind, made).await.into_iter().map(|object| (kind, object)));
+    match configuration(cluster, namespace).await {
+        Ok(configuration) => made.configuration = configuration,
+        Err(failure) => made.misses("the configuration", failure.to_string()),
     }
-    for kind in by_name {
-        let mut named: BTreeSet<ObjectKey> =
-            objects.iter().flat_map(|(of, object)| named_in(*of, object, kind)).collect();
-        if kind == ObjectKind::Secret {
-            named.extend(SECRETS.iter().map(|name| ObjectKey::new(namespace, name)));
-        }
+    for kind in ObjectKind::ALL.iter().copied().filter(|kind| !BY_REFERENCE.contains(kind)) {
+        let objects = listed(cluster, kind, made).await;
+        made.objects.extend(objects.into_iter().map(|object| (kind, object)));
+    }
+    // These are read one by one: most of a cluster's are unrelated.
+    for kind in BY_REFERENCE {
+        let named = wanted(kind, namespace, made);
         let read = named.iter().map(|key| async move { (key, live::object(cluster, kind, key).await) });
         let read: Vec<_> = futures::stream::iter(read).buffered(READ_AT_ONCE).collect().await;
         for (key, answer) in read {
             match answer {
-                Ok(found) => objects.extend(found.map(|object| (kind, object))),
+                Ok(found) => made.objects.extend(found.map(|object| (kind, object))),
                 Err(failure) => made.misses(format!("{} {key}", kind.names().kind), failure.to_string()),
             }
         }
     }
-    made.objects(objects);
-    match live::object(cluster, ObjectKind::ConfigMap, &ObjectKey::new(namespace, CONFIG_MAP)).await {
-        Ok(map) => {
-            let text = map.as_ref().and_then(|map| map.get("data")?.get(CONFIG_KEY)?.as_str());
-            made.texts.extend(text.map(|text| (CONFIGURATION.to_owned(), redaction::text(text))));
-        }
-        Err(failure) => made.misses("the configuration", failure.to_string()),
-    }
     of_control_plane(cluster, namespace, made).await;
 }
 
+/// The configuration in the control plane's ConfigMap.
+async fn configuration(cluster: &Cluster, namespace: &str) -> Result<Option<Value>, Failure> {
+    let map = live::object(cluster, ObjectKind::ConfigMap, &ObjectKey::new(namespace, CONFIG_MAP)).await?;
+    let Some(text) = map.as_ref().and_then(|map| map.get("data")?.get(CONFIG_KEY)?.as_str()) else { return Ok(None) };
+    // The reason may quote the text.
+    let invalid =
+        |_| Failure::new(Exit::BadInput, format!("ConfigMap {namespace}/{CONFIG_MAP} has no valid configuration"));
+    let Configuration { file, settings } = offline::configuration_in(CONFIG_KEY, text).map_err(invalid)?;
+    Ok(Some(Config { controller_namespace: namespace.to_owned(), ..settings }.with_extras(&file)))
+}
+
 /// Lists the objects of a kind in all namespaces or, if that fails, in the context's namespace.
-async fn listed(cluster: &Cluster, kind: ObjectKind, made: &mut Made) -> Vec<Value> {
+async fn listed(cluster: &Cluster, kind: ObjectKind, made: &mut Contents) -> Vec<Value> {
     let failure = match live::objects(cluster, kind, "").await {
         Ok(objects) => return typed(kind, objects),
         Err(failure) => failure,
@@ -327,7 +328,7 @@ fn typed(kind: ObjectKind, objects: Vec<Value>) -> Vec<Value> {
 }
 
 /// Records the status and logs of the agent pods, and the events in their namespace.
-async fn of_control_plane(cluster: &Cluster, namespace: &str, made: &mut Made) {
+async fn of_control_plane(cluster: &Cluster, namespace: &str, made: &mut Contents) {
     let events = live::labelled::<Event>(&cluster.client, namespace, "");
     match cluster.ask("list events", events).await {
         Ok(events) => {
@@ -350,7 +351,7 @@ async fn of_control_plane(cluster: &Cluster, namespace: &str, made: &mut Made) {
     for name in pods.iter().filter_map(|pod| pod.metadata.name.as_deref()) {
         let params = LogParams { tail_lines: Some(LOG_LINES), timestamps: true, ..LogParams::default() };
         match cluster.ask("read a log", api.logs(name, &params)).await {
-            Ok(log) => drop(made.texts.insert(format!("control-plane/{name}.log"), redaction::text(&log))),
+            Ok(log) => drop(made.agent_logs.insert(name.to_owned(), log)),
             Err(failure) => made.misses(format!("the log of {name}"), failure.to_string()),
         }
     }
@@ -391,8 +392,9 @@ mod tests {
                 _ => refused(404, "NotFound"),
             }
         });
-        let mut made = Made::default();
+        let mut made = Contents::default();
         of_cluster(&cluster, "gw", &mut made).await;
+        let made = made.redacted("gw", offline::now().unwrap());
         let text = |name: &str| made.texts.get(name).cloned().unwrap_or_default();
         assert!(text("objects/gateways.json").contains("\"kind\": \"Gateway\""), "{:?}", made.texts.keys());
         assert!(text("objects/httproutes.json").contains("home"));

@@ -78,7 +78,7 @@ pub fn run(asked: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
         Source::Agent(_) => exit,
     };
     if let Some(file) = cases {
-        let cases: Vec<Case> = serde_yaml::from_str(&file.text)
+        let cases: Vec<Case> = gateway_shared::yaml::file(&file.text)
             .map_err(|error| Failure::new(Exit::BadInput, format!("{}: {error}", file.name)))?;
         let results = suite(&cases, &source, gateway.as_ref(), *output, printer)?;
         if let Some(path) = report {
@@ -87,8 +87,11 @@ pub fn run(asked: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
                 Failure::new(Exit::BadInput, format!("{} can't be written: {error}", path.display()))
             })?;
         }
-        let failed = results.iter().any(|it| !it.differences.is_empty());
-        return Ok(exit(if failed { Exit::Problem } else { Exit::Fine }));
+        let (unknown, known): (Vec<_>, Vec<_>) = results.iter().partition(|it| !it.trace.redacted.is_empty());
+        unknown.iter().for_each(|it| printer.warning(&format!("{}: {}", it.name, it.trace.redacted.join("; "))));
+        let failed = known.iter().any(|it| !it.differences.is_empty());
+        let passed = if unknown.is_empty() { Exit::Fine } else { Exit::Undetermined };
+        return Ok(exit(if failed { Exit::Problem } else { passed }));
     }
     let (method, url) = match request.as_slice() {
         [method, url] => (method.as_str(), url.as_str()),
@@ -101,7 +104,7 @@ pub fn run(asked: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
         _ => source.trace(&request, gateway.as_ref())?,
     };
     print(&found, *output, *all, printer)?;
-    if found.unsent.is_some() {
+    if found.unsent.is_some() || !found.redacted.is_empty() {
         return Ok(Exit::Undetermined);
     }
     let expected = Expected { status: *expect, route: expect_route.clone(), ..Expected::default() };

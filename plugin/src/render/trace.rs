@@ -35,6 +35,7 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
         fix,
         live,
         unsent,
+        redacted,
     } = trace;
     let from = request.from.map(|from| format!(" from {from}")).unwrap_or_default();
     let mut text = style.paint(Tone::Strong, &format!("{request}{from}")) + "\n\n";
@@ -78,8 +79,10 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
         say(if index == 0 { "backend" } else { "" }, &of_backend(backend, backends.len(), style));
         backend.notes.iter().for_each(|note| say("", note));
     }
-    let mark = if trace.is_well() { Mark::Yes } else { Mark::No };
+    let known = if trace.is_well() { Mark::Yes } else { Mark::No };
+    let mark = if redacted.is_empty() { known } else { Mark::Unknown };
     say("answer", &format!("{} {}", style.painted_sign(mark), answer.text));
+    redacted.iter().for_each(|note| say("", note));
     if let Some(cause) = cause.as_ref().filter(|cause| **cause != answer.text) {
         say("cause", cause);
     }

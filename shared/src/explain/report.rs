@@ -303,6 +303,8 @@ pub struct Recording {
     pub files: Vec<String>,
     /// What could not be read.
     pub missing: Vec<Missing>,
+    /// The objects that translate to another status after redaction than before.
+    pub altered: Vec<Subject>,
 }
 
 /// Something that could not be read.

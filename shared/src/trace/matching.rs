@@ -14,6 +14,7 @@ use envoy_types::pb::envoy::r#type::matcher::v3::string_matcher::MatchPattern;
 use super::client::tells_of_client;
 use super::request::{Request, without_port};
 use super::text::{fits, fits_expression};
+use crate::redaction::placeholders::is_placeholder;
 
 /// Why a route doesn't match a request: the first condition that fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,6 +31,8 @@ pub(super) enum Miss {
     Cookie(String),
     /// The match depends on the client's address, which wasn't given.
     Client,
+    /// The value to match for this header, query parameter or cookie was redacted from a support bundle.
+    Redacted(String),
     /// The match can't be evaluated outside Envoy.
     Unknown,
 }
@@ -37,7 +40,7 @@ pub(super) enum Miss {
 impl Miss {
     /// Whether the route may still match.
     pub(super) const fn is_unsure(&self) -> bool {
-        matches!(self, Self::Client | Self::Unknown)
+        matches!(self, Self::Client | Self::Redacted(_) | Self::Unknown)
     }
 }
 
@@ -50,6 +53,7 @@ impl fmt::Display for Miss {
             Self::Query(name) => write!(f, "the query parameter {name} differs"),
             Self::Cookie(name) => write!(f, "the cookie {name} differs"),
             Self::Client => f.write_str("depends on the client's address: say it with --client"),
+            Self::Redacted(what) => write!(f, "the value for the {what} is redacted"),
             Self::Unknown => f.write_str("nobody but Envoy can tell"),
         }
     }
@@ -100,7 +104,7 @@ pub(super) fn miss(route: &RouteMatch, request: &Request) -> Option<Miss> {
         if !miss.is_unsure() {
             return Some(miss);
         }
-        unsure = Some(miss);
+        unsure = unsure.filter(|known| matches!(known, Miss::Redacted(_))).or(Some(miss));
     }
     unsure
 }
@@ -132,6 +136,9 @@ pub(super) fn header_miss(matcher: &HeaderMatcher, request: &Request) -> Option<
     let values = request.values(&name);
     let fits = match matcher.header_match_specifier.as_ref() {
         Some(HeaderMatchSpecifier::StringMatch(_)) if values.is_empty() => return Some(missed()),
+        Some(HeaderMatchSpecifier::StringMatch(wanted)) if values.iter().any(|value| is_redacted(wanted, value)) => {
+            return Some(Miss::Redacted(format!("header {}", matcher.name)));
+        }
         // An inverted match on several values is undocumented.
         Some(HeaderMatchSpecifier::StringMatch(_)) if values.len() > 1 && matcher.invert_match => None,
         Some(HeaderMatchSpecifier::StringMatch(wanted)) => {
@@ -151,6 +158,9 @@ pub(super) fn header_miss(matcher: &HeaderMatcher, request: &Request) -> Option<
 fn query_miss(matcher: &QueryParameterMatcher, request: &Request) -> Option<Miss> {
     let fits = match (&matcher.query_parameter_match_specifier, request.query(&matcher.name)) {
         (_, None) => Some(false),
+        (Some(QueryParameterMatchSpecifier::StringMatch(wanted)), Some(value)) if is_redacted(wanted, value) => {
+            return Some(Miss::Redacted(format!("query parameter {}", matcher.name)));
+        }
         (Some(QueryParameterMatchSpecifier::StringMatch(wanted)), Some(value)) => fits(wanted, value),
         (Some(QueryParameterMatchSpecifier::PresentMatch(_)) | None, Some(_)) => Some(true),
     };
@@ -161,10 +171,23 @@ fn cookie_miss(matcher: &CookieMatcher, request: &Request) -> Option<Miss> {
     let CookieMatcher { name, string_match, invert_match } = matcher;
     let fits = match (string_match, request.cookie(name)) {
         (_, None) => Some(false),
+        (Some(wanted), Some(value)) if is_redacted(wanted, &value) => {
+            return Some(Miss::Redacted(format!("cookie {name}")));
+        }
         (Some(wanted), Some(value)) => fits(wanted, &value),
         (None, Some(_)) => Some(true),
     };
     missed(fits.map(|fits| fits != *invert_match), || Miss::Cookie(name.clone()))
+}
+
+/// Whether `wanted` is a placeholder of a support bundle, and `value` is none that it could be compared with.
+fn is_redacted(wanted: &StringMatcher, value: &str) -> bool {
+    let pattern = match &wanted.match_pattern {
+        Some(MatchPattern::Exact(text)) => text,
+        Some(MatchPattern::SafeRegex(expression)) => &expression.regex,
+        _ => return false,
+    };
+    is_placeholder(pattern) && !is_placeholder(value)
 }
 
 fn missed(fits: Option<bool>, miss: impl FnOnce() -> Miss) -> Option<Miss> {

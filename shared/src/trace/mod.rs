@@ -255,6 +255,10 @@ fn chosen<'c>(
             None if taken => String::new(),
             None => "fits too, and comes later: the route that takes it has precedence".to_owned(),
         };
+        if unsure && matches!(miss, Some(Miss::Redacted(_))) {
+            let note = format!("another route may match: {why}");
+            trace.redacted.extend((!trace.redacted.contains(&note)).then_some(note));
+        }
         if taken {
             winner = Some(route);
         }

@@ -51,6 +51,8 @@ pub struct Trace {
     pub live: Vec<Observed>,
     /// Why it wasn't sent, although a live trace was requested.
     pub unsent: Option<String>,
+    /// Why the result may be wrong: the redacted values of a support bundle that it depends on, one sentence each.
+    pub redacted: Vec<String>,
 }
 
 /// One route that a request is matched against.
@@ -225,6 +227,7 @@ impl Trace {
             fix: Vec::new(),
             live: Vec::new(),
             unsent: None,
+            redacted: Vec::new(),
         }
     }
 

@@ -1,0 +1,166 @@
+//! What a support bundle is made from, and its redaction. Nothing becomes a file of the bundle except through
+//! [`Contents::redacted`].
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use gateway_shared::api::any_object::AnyObject;
+use gateway_shared::api::kinds::ObjectKind;
+use gateway_shared::api::kubernetes::metadata::Timestamp;
+use gateway_shared::config::Config;
+use gateway_shared::explain::facts::Facts;
+use gateway_shared::explain::facts::sources::Sources;
+use gateway_shared::explain::filter::Filter;
+use gateway_shared::explain::report::{Missing, Subject};
+use gateway_shared::explain::status::status;
+use gateway_shared::pipeline;
+use gateway_shared::redaction::placeholders::Placeholders;
+use gateway_shared::redaction::{fields, logs, messages, objects};
+use gateway_shared::resources::{Resources, decode};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::archive::Texts;
+use super::{BOOTSTRAPS, CONFIGURATION, LOGS, OBJECTS};
+use crate::exit::Failure;
+use crate::offline;
+
+/// Everything that was read, in clear.
+#[derive(Default)]
+pub(crate) struct Contents {
+    /// The manifests.
+    pub(crate) objects: Vec<(ObjectKind, Value)>,
+    /// The objects as they were read from files. Unlike a manifest, they say why a cluster would reject them.
+    pub(crate) from_files: Option<Resources>,
+    /// The configuration of the control plane.
+    pub(crate) configuration: Option<Value>,
+    /// The bootstraps, by proxy.
+    pub(crate) bootstraps: Option<BTreeMap<String, Value>>,
+    /// The logs, by proxy.
+    pub(crate) proxy_logs: Texts,
+    /// The logs, by agent pod.
+    pub(crate) agent_logs: Texts,
+    /// Responses of the agent and the API server, by file name.
+    pub(crate) documents: BTreeMap<String, Value>,
+    /// What could not be read.
+    pub(crate) missing: Vec<Missing>,
+}
+
+/// The redacted contents.
+pub(crate) struct Redacted {
+    /// The files.
+    pub(crate) texts: Texts,
+    /// What could not be read.
+    pub(crate) missing: Vec<Missing>,
+    /// The objects whose status is different after redaction.
+    pub(crate) altered: Vec<Subject>,
+}
+
+impl Contents {
+    /// Records that `what` could not be read.
+    pub(crate) fn misses(&mut self, what: impl Into<String>, why: impl Into<String>) {
+        self.missing.push(Missing { what: what.into(), why: why.into() });
+    }
+
+    /// Adds a document, or records why it is missing.
+    pub(crate) fn document<T: Serialize>(&mut self, name: &str, answer: Result<&T, Failure>) {
+        match answer.map(serde_json::to_value) {
+            Ok(Ok(document)) => drop(self.documents.insert(name.to_owned(), document)),
+            Ok(Err(error)) => self.misses(name, error.to_string()),
+            Err(failure) => self.misses(name, failure.to_string()),
+        }
+    }
+
+    /// Applies the allow-list to everything. The control plane runs in `namespace`, and the time is `at`.
+    pub(crate) fn redacted(self, namespace: &str, at: Timestamp) -> Redacted {
+        let Self {
+            mut objects,
+            from_files,
+            mut configuration,
+            bootstraps,
+            proxy_logs,
+            agent_logs,
+            documents,
+            mut missing,
+        } = self;
+        let (mut texts, placeholders) = (Texts::new(), &mut Placeholders::default());
+        let in_clear = from_files.unwrap_or_else(|| decoded(objects.iter().map(|(kind, it)| (*kind, it))).collect());
+        let before = states(in_clear, configuration.as_ref(), namespace, at);
+
+        // Objects come first: messages are searched for the values that were redacted from them.
+        objects::redact(&mut objects, placeholders);
+        if let Some(configuration) = &mut configuration {
+            fields::redact(configuration, placeholders);
+            texts.insert(CONFIGURATION.to_owned(), written(configuration));
+        }
+        if let Some(mut bootstraps) = bootstraps {
+            bootstraps.values_mut().for_each(|bootstrap| fields::redact(bootstrap, placeholders));
+            texts.insert(BOOTSTRAPS.to_owned(), written(&bootstraps));
+        }
+        for kind in ObjectKind::ALL {
+            let items: Vec<&Value> = objects.iter().filter(|(of, _)| of == kind).map(|(_, object)| object).collect();
+            if !items.is_empty() {
+                let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
+                texts.insert(format!("{OBJECTS}/{}.json", kind.names().plural), written(&list));
+            }
+        }
+        for (name, mut document) in documents {
+            messages::redact(&mut document, placeholders);
+            texts.insert(name, written(&document));
+        }
+        for (proxy, log) in proxy_logs {
+            texts.insert(format!("{LOGS}{proxy}"), logs::of_proxy(&log, placeholders));
+        }
+        for (pod, log) in agent_logs {
+            texts.insert(format!("control-plane/{pod}.log"), logs::of_agent(&log, placeholders));
+        }
+        missing.iter_mut().for_each(|it| it.why = gateway_shared::redaction::text(&it.why));
+
+        let recorded = decoded(objects.iter().map(|(kind, it)| (*kind, it))).map(as_redacted).collect();
+        let after = states(recorded, configuration.as_ref(), namespace, at);
+        let altered: BTreeSet<_> = before.symmetric_difference(&after).map(|(object, _)| object.clone()).collect();
+        let subject =
+            |[kind, namespace, name]: [String; 3]| Subject { kind, namespace, name, generation: None, origin: None };
+        Redacted { texts, missing, altered: altered.into_iter().map(subject).collect() }
+    }
+}
+
+/// The text of a JSON file.
+pub(crate) fn written(document: &impl Serialize) -> String {
+    serde_json::to_string_pretty(document).unwrap_or_default() + "\n"
+}
+
+/// Marks a Secret as redacted, so that translation accepts the public half of a key in its place.
+pub(super) fn as_redacted(object: AnyObject) -> AnyObject {
+    match object {
+        AnyObject::Secret(secret) => {
+            let mut secret = Arc::unwrap_or_clone(secret);
+            secret.redacted = true;
+            secret.into()
+        }
+        other => other,
+    }
+}
+
+fn decoded<'v>(manifests: impl Iterator<Item = (ObjectKind, &'v Value)>) -> impl Iterator<Item = AnyObject> {
+    manifests.filter_map(|(kind, manifest)| decode::object(kind, manifest).ok())
+}
+
+/// The kind, namespace and name of each object, with its state and finding code.
+fn states(
+    mut resources: Resources,
+    configuration: Option<&Value>,
+    namespace: &str,
+    at: Timestamp,
+) -> BTreeSet<([String; 3], String)> {
+    resources.set_now(at);
+    let read = configuration.and_then(|it| offline::configuration_in(CONFIGURATION, &it.to_string()).ok());
+    let settings = Config { controller_namespace: namespace.to_owned(), ..read.unwrap_or_default().settings };
+    let outcome = pipeline::run(&resources, &settings, &mut pipeline::Cache::default());
+    let rows = status(&Facts::new(&outcome, &Sources::default(), None), &Filter::default()).items.into_iter();
+    rows.map(|row| {
+        let state = format!("{} {}", row.state.name(), row.code.unwrap_or_default());
+        ([row.object.kind, row.object.namespace, row.object.name], state)
+    })
+    .collect()
+}
