@@ -9,7 +9,7 @@ use gateway_shared::resources::questions::Issuer;
 use hyper::{HeaderMap, Uri};
 
 use super::http::{Http, Named, document, expect_ok};
-use super::reach::Reach;
+use super::reach::Limits;
 use super::{Failure, Question};
 
 /// The timeout of a discovery request.
@@ -38,15 +38,15 @@ impl Question for Issuer {
 }
 
 /// Fetches an issuer's endpoints from its discovery document.
-pub(super) async fn ask(issuer: &Issuer, redirects: Reach) -> Result<Endpoints, Failure> {
+pub(super) async fn ask(issuer: &Issuer, limits: &Limits) -> Result<Endpoints, Failure> {
     let late = |_| Failure::Transient(format!("no answer within {} s", TIME_LIMIT.as_secs()));
-    tokio::time::timeout(TIME_LIMIT, fetch(issuer, redirects)).await.map_err(late)?
+    tokio::time::timeout(TIME_LIMIT, fetch(issuer, limits)).await.map_err(late)?
 }
 
-async fn fetch(issuer: &Issuer, redirects: Reach) -> Result<Endpoints, Failure> {
+async fn fetch(issuer: &Issuer, limits: &Limits) -> Result<Endpoints, Failure> {
     let url = format!("{}/.well-known/openid-configuration", issuer.url.trim_end_matches('/'));
     let uri: Uri = url.parse().map_err(|error| Failure::Permanent(format!("it is no URL: {error}")))?;
-    let http = Http::new(uri.host().unwrap_or_default(), Named::Instead(&issuer.authorities), redirects)?;
+    let http = Http::new(uri.host().unwrap_or_default(), Named::Instead(&issuer.authorities), limits)?;
     let response = http.get(uri, HeaderMap::new()).await?;
     expect_ok(&response)?;
     endpoints(&document(response).await?)
@@ -74,6 +74,10 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
+    use crate::externals::reach::Reach;
+
+    static LIMITS: Limits =
+        Limits { named: Reach::Anywhere, redirects: Reach::Public, insecure_registries: Vec::new() };
 
     /// What is made of one answer.
     async fn made_of(answer: &'static str) -> (Result<Endpoints, Failure>, String) {
@@ -86,7 +90,7 @@ mod tests {
             stream.write_all(answer.as_bytes()).await.unwrap();
             String::from_utf8_lossy(&asked[..length]).lines().next().unwrap_or_default().to_owned()
         });
-        let made = ask(&Issuer { url: url.into(), authorities: "".into() }, Reach::Public).await;
+        let made = ask(&Issuer { url: url.into(), authorities: "".into() }, &LIMITS).await;
         (made, server.await.unwrap())
     }
 
@@ -119,7 +123,7 @@ mod tests {
             assert_eq!(made_of(answer).await.0, Err(Failure::Permanent(wanted.to_owned())));
         }
         let nobody = Issuer { url: "http://127.0.0.1:1".into(), authorities: "".into() };
-        assert!(matches!(ask(&nobody, Reach::Public).await, Err(Failure::Transient(_))));
+        assert!(matches!(ask(&nobody, &LIMITS).await, Err(Failure::Transient(_))));
     }
 
     proptest! {

@@ -18,7 +18,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
 
 use super::Failure;
-use super::reach::{Reach, Resolver};
+use super::reach::{Limits, Reach, Resolver, check};
 use crate::tls::client::{Trust, authorities, cause, client};
 
 /// How long connecting may take.
@@ -43,15 +43,16 @@ pub(super) struct Http {
     tls: ClientConfig,
     /// The host that the policy names. Other hosts are only reached by redirect.
     host: String,
+    named: Reach,
     redirects: Reach,
 }
 
 impl Http {
-    /// A client for `host`, as written in a URL. Redirects to other hosts must stay within `redirects`.
-    pub(super) fn new(host: &str, authorities: Named<'_>, redirects: Reach) -> Result<Self, Failure> {
+    /// A client for `host`, as written in a URL.
+    pub(super) fn new(host: &str, authorities: Named<'_>, limits: &Limits) -> Result<Self, Failure> {
         let wrong = |error| Failure::Permanent(format!("the authorities that are named for it can't be used: {error}"));
         let tls = trusting(authorities).map_err(wrong)?;
-        Ok(Self { tls, host: host.to_owned(), redirects })
+        Ok(Self { tls, host: host.to_owned(), named: limits.named, redirects: limits.redirects })
     }
 
     /// Sends a GET, follows redirects, and returns the response whatever its status. Only its status and origin may be
@@ -59,8 +60,7 @@ impl Http {
     /// sent to the host in `uri`.
     pub(super) async fn get(&self, mut uri: Uri, mut headers: HeaderMap) -> Result<Response<Incoming>, Failure> {
         for _ in 0..=REDIRECTS {
-            let reach = if uri.host() == Some(&*self.host) { Reach::Anywhere } else { self.redirects };
-            let response = self.ask(&uri, &headers, reach).await?;
+            let response = self.ask(&uri, &headers, &[self.reach_of(&uri)]).await?;
             if !response.status().is_redirection() {
                 return Ok(response);
             }
@@ -74,16 +74,25 @@ impl Http {
         Err(Failure::Permanent(format!("it redirects more than {REDIRECTS} times")))
     }
 
-    /// A plaintext GET, allowed only to private addresses. Redirects aren't followed.
-    pub(super) async fn get_privately(&self, uri: &Uri, headers: &HeaderMap) -> Result<Response<Incoming>, Failure> {
-        self.ask(uri, headers, Reach::Private).await
+    /// A plaintext GET, allowed only to addresses that are also within `reach`. Redirects aren't followed.
+    pub(super) async fn get_plain(
+        &self,
+        uri: &Uri,
+        headers: &HeaderMap,
+        reach: Reach,
+    ) -> Result<Response<Incoming>, Failure> {
+        self.ask(uri, headers, &[self.reach_of(uri), reach]).await
     }
 
-    async fn ask(&self, uri: &Uri, headers: &HeaderMap, reach: Reach) -> Result<Response<Incoming>, Failure> {
+    fn reach_of(&self, uri: &Uri) -> Reach {
+        if uri.host() == Some(&*self.host) { self.named } else { self.redirects }
+    }
+
+    async fn ask(&self, uri: &Uri, headers: &HeaderMap, reaches: &[Reach]) -> Result<Response<Incoming>, Failure> {
         // An IP literal bypasses the resolver, so it is checked here.
         let literal = uri.host().map(|host| host.trim_matches(['[', ']'])).and_then(|host| host.parse::<IpAddr>().ok());
-        literal.map_or(Ok(()), |ip| reach.check(ip)).map_err(Failure::Permanent)?;
-        let mut connector = HttpConnector::new_with_resolver(Resolver::new(reach));
+        literal.map_or(Ok(()), |ip| check(reaches, ip)).map_err(Failure::Permanent)?;
+        let mut connector = HttpConnector::new_with_resolver(Resolver::new(reaches));
         connector.enforce_http(false);
         connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
         let connector = HttpsConnectorBuilder::new()

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use super::Failure;
 use super::http::{Http, Named, document, expect_ok, hexadecimal, speaks_plain_text};
 use super::logins::{self, Credentials, DOCKER_HUB};
-use super::reach::Reach;
+use super::reach::{Limits, Reach};
 
 const DOCKER_MANIFEST: &str = "application/vnd.docker.distribution.manifest.v2+json";
 /// The accepted manifest media types, including multi-platform indexes.
@@ -73,23 +73,27 @@ struct Registry {
     http: Http,
     name: Name,
     scheme: &'static str,
+    /// Where it may be spoken to in plain text.
+    plain_text: Reach,
     login: Option<Credentials>,
     /// The credentials sent with requests, once the registry has challenged for them.
     shown: Option<Credentials>,
 }
 
-/// Finds the image at `url` and reads its manifest.
+/// Finds the image at `url` and reads its manifest. `is_pinned` says whether the caller checks the image's digest.
 pub(super) async fn find(
     url: &str,
+    is_pinned: bool,
     login: Option<&Login>,
     authorities: &str,
-    redirects: Reach,
+    limits: &Limits,
 ) -> Result<Image, Failure> {
     let name = name(url).ok_or_else(|| Failure::Permanent("it is no name of an image".to_owned()))?;
     let login = login.map(|Login(secret)| logins::at(&name.registry, secret)).transpose()?.flatten();
     let host = name.registry.parse::<Uri>().ok().and_then(|uri| uri.host().map(str::to_owned));
-    let http = Http::new(&host.unwrap_or_default(), Named::Besides(authorities), redirects)?;
-    let mut registry = Registry { http, name, scheme: "https", login, shown: None };
+    let http = Http::new(&host.unwrap_or_default(), Named::Besides(authorities), limits)?;
+    let plain_text = plain_text(&name, is_pinned, login.is_some(), limits);
+    let mut registry = Registry { http, name, scheme: "https", plain_text, login, shown: None };
     let version = registry.name.version.clone();
     let (mut digest, mut manifest) = registry.manifest(&version).await?;
     let mut digests = Vec::new();
@@ -102,7 +106,24 @@ pub(super) async fn find(
     Ok(Image { registry, digests, layer })
 }
 
+/// Where the registry of `name` may be spoken to in plain text. An attacker on the path can force that fallback, and
+/// could then replace an image that isn't pinned, or read the login.
+fn plain_text(name: &Name, is_pinned: bool, has_login: bool, limits: &Limits) -> Reach {
+    if limits.insecure_registries.contains(&name.registry) {
+        Reach::Anywhere
+    } else if (is_pinned || name.version.starts_with("sha256:")) && !has_login {
+        Reach::Private
+    } else {
+        Reach::Loopback
+    }
+}
+
 impl Image {
+    /// The registry and repository that it is in.
+    pub(super) fn repository(&self) -> String {
+        format!("{}/{}", self.registry.name.registry, self.registry.name.repository)
+    }
+
     /// The content of the layer with the module.
     pub(super) async fn content(&mut self) -> Result<Response<Incoming>, Failure> {
         let response = self.registry.get("blobs", &self.layer.digest).await?;
@@ -160,8 +181,12 @@ impl Registry {
         let uri = url(&format!("{}://{registry}/v2/{repository}/{what}/{version}", self.scheme))?;
         let mut headers = authorized(self.shown.as_ref())?;
         headers.insert(ACCEPT, HeaderValue::from_static(if what == "manifests" { MANIFESTS } else { "*/*" }));
-        if self.scheme == "http" {
-            self.http.get_privately(&uri, &headers).await
+        self.send(uri, headers).await
+    }
+
+    async fn send(&self, uri: Uri, headers: HeaderMap) -> Result<Response<Incoming>, Failure> {
+        if uri.scheme_str() == Some("http") {
+            self.http.get_plain(&uri, &headers, self.plain_text).await
         } else {
             self.http.get(uri, headers).await
         }
@@ -174,7 +199,7 @@ impl Registry {
             #[serde(alias = "access_token")]
             token: String,
         }
-        let response = self.http.get(url(realm)?, authorized(self.login.as_ref())?).await?;
+        let response = self.send(url(realm)?, authorized(self.login.as_ref())?).await?;
         expect_ok(&response).map_err(|failure| match failure {
             Failure::Permanent(words) => Failure::Permanent(format!("its registry refuses the login: {words}")),
             passing @ Failure::Transient(_) => passing,
@@ -284,6 +309,25 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn plain_text_needs_loopback_a_pinned_public_image_or_the_admins_consent() {
+        let limits = Limits {
+            named: Reach::Anywhere,
+            redirects: Reach::Public,
+            insecure_registries: vec!["lab:5000".to_owned()],
+        };
+        let allows = |url: &str, is_pinned, has_login, address: &str| {
+            plain_text(&name(url).unwrap(), is_pinned, has_login, &limits).check(address.parse().unwrap()).is_ok()
+        };
+        let image = "oci://registry.shop:5000/guard:v1";
+        assert!(allows(image, false, true, "127.0.0.1"));
+        assert!(!allows(image, false, false, "10.0.0.1"), "the image could be replaced");
+        assert!(!allows(image, true, true, "10.0.0.1"), "the login could be read");
+        assert!(allows(image, true, false, "10.0.0.1"));
+        assert!(!allows(image, true, false, "93.184.216.34"));
+        assert!(allows("oci://lab:5000/guard:v1", false, true, "10.0.0.1"));
+    }
 
     #[test]
     fn an_image_has_a_registry_a_repository_and_a_version() {

@@ -13,7 +13,7 @@ use tempfile::NamedTempFile;
 use super::archive::{self, File};
 use super::http::{Http, Named, expect_ok, hexadecimal, save};
 use super::metrics::ExternalsMetrics;
-use super::reach::Reach;
+use super::reach::Limits;
 use super::store::{Kept, Store};
 use super::{Failure, Question, images};
 
@@ -49,7 +49,7 @@ impl Question for ModuleSource {
 #[derive(Clone, Debug)]
 pub(super) struct Fetcher {
     pub(super) store: Store,
-    pub(super) redirects: Reach,
+    pub(super) limits: Limits,
     pub(super) metrics: ExternalsMetrics,
 }
 
@@ -82,7 +82,7 @@ impl Fetcher {
             return self.image(url, wanted, login.as_ref(), authorities).await;
         }
         let uri: Uri = url.parse().map_err(|error| Failure::Permanent(format!("it is no URL: {error}")))?;
-        let http = Http::new(uri.host().unwrap_or_default(), Named::Besides(authorities), self.redirects)?;
+        let http = Http::new(uri.host().unwrap_or_default(), Named::Besides(authorities), &self.limits)?;
         let response = http.get(uri, HeaderMap::new()).await?;
         expect_ok(&response)?;
         let packed = self.store.begin().map_err(cant_keep)?;
@@ -101,15 +101,19 @@ impl Fetcher {
         login: Option<&Login>,
         authorities: &str,
     ) -> Result<Kept, Failure> {
-        let mut image = images::find(url, login, authorities, self.redirects).await?;
+        let mut image = images::find(url, wanted.is_some(), login, authorities, &self.limits).await?;
         let found = image.digests.first().cloned().unwrap_or_default();
         let digest = match wanted {
             Some(wanted) if image.digests.iter().any(|digest| digest == wanted) => wanted.to_owned(),
             Some(_) => return Err(differs(&found)),
             None => found,
         };
-        // A cached layer is reused wherever it came from: access to the manifest is enough.
-        let of_layer = format!("layer-{}", image.content_digest());
+        // Any registry can name any digest, so a cached layer is only reused for the repository that it came from.
+        let of_layer = format!(
+            "layer-{}-{}",
+            image.content_digest(),
+            gateway_shared::names::hash(image.repository().as_bytes(), 16)
+        );
         if let Some(Kept { sha256, .. }) = self.store.find(&of_layer) {
             return Ok(Kept { sha256, image_sha256: Some(digest) });
         }

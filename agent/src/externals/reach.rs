@@ -1,13 +1,25 @@
-//! SSRF protection: the author of a URL in a policy must not be able to use redirects to reach, through the agent,
-//! addresses they couldn't reach themselves.
+//! SSRF protection: the author of a URL in a policy must not be able to reach, through the agent, addresses they
+//! couldn't reach themselves. Also limits where a registry may be spoken to in plain text.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use gateway_shared::values::local_address::{is_loopback, is_metadata};
 use hyper_util::client::legacy::connect::dns::{GaiResolver, Name};
 use tower::Service;
+
+/// Where the agent may fetch from.
+#[derive(Clone, Debug)]
+pub(super) struct Limits {
+    /// For the host that a policy names.
+    pub(super) named: Reach,
+    /// For other hosts, which are reached by redirect.
+    pub(super) redirects: Reach,
+    /// The registries, as `host` or `host:port`, that may be spoken to in plain text.
+    pub(super) insecure_registries: Vec<String>,
+}
 
 /// Which addresses a request may go to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,8 +28,12 @@ pub(super) enum Reach {
     Anywhere,
     /// Public internet addresses.
     Public,
+    /// Any but loopback and cloud metadata services.
+    Remote,
     /// Addresses of this machine, cluster or site.
     Private,
+    /// Addresses of this machine.
+    Loopback,
 }
 
 impl Reach {
@@ -30,10 +46,25 @@ impl Reach {
             (Self::Public, false) => {
                 Err(format!("it redirects to {ip}, a private address; --allow-private-redirects lets it"))
             }
-            (Self::Private, true) => Err(format!("it speaks plain text at the public address {ip}")),
+            (Self::Remote, _) if is_loopback(ip) || is_metadata(ip) => Err(format!(
+                "{ip} is a loopback or cloud metadata address; the agent's --allow-private-redirects allows it"
+            )),
+            (Self::Private | Self::Loopback, true) => Err(format!("it speaks plain text at the public address {ip}")),
+            (Self::Loopback, false) if !is_loopback(ip) => Err(format!(
+                "the registry at {ip} doesn't serve HTTPS; set `sha256` and use no pull secret, or name the registry in \
+                 the agent's --insecure-registry"
+            )),
             _ => Ok(()),
         }
     }
+}
+
+/// Checks that `ip` is within all of `reaches`.
+///
+/// # Errors
+/// Why it isn't.
+pub(super) fn check(reaches: &[Reach], ip: IpAddr) -> Result<(), String> {
+    reaches.iter().try_for_each(|reach| reach.check(ip))
 }
 
 /// Whether an address is a public unicast address.
@@ -77,16 +108,16 @@ fn is_public_v6(ip: Ipv6Addr) -> bool {
     a & 0xe000 == 0x2000 && !(a == 0x2001 && (b < 0x200 || b == 0xdb8)) && a != 0x3fff
 }
 
-/// A DNS resolver that fails if a name has an address outside `reach`.
+/// A DNS resolver that fails if a name has an address outside one of `reaches`.
 #[derive(Clone, Debug)]
 pub(super) struct Resolver {
     system: GaiResolver,
-    reach: Reach,
+    reaches: Vec<Reach>,
 }
 
 impl Resolver {
-    pub(super) fn new(reach: Reach) -> Self {
-        Self { system: GaiResolver::new(), reach }
+    pub(super) fn new(reaches: &[Reach]) -> Self {
+        Self { system: GaiResolver::new(), reaches: reaches.to_vec() }
     }
 }
 
@@ -100,10 +131,10 @@ impl Service<Name> for Resolver {
     }
 
     fn call(&mut self, name: Name) -> Self::Future {
-        let (found, reach) = (self.system.call(name), self.reach);
+        let (found, reaches) = (self.system.call(name), self.reaches.clone());
         Box::pin(async move {
             let found: Vec<SocketAddr> = found.await?.collect();
-            let checked: Result<(), String> = found.iter().try_for_each(|address| reach.check(address.ip()));
+            let checked: Result<(), String> = found.iter().try_for_each(|address| check(&reaches, address.ip()));
             checked.map_err(io::Error::other)?;
             Ok(found.into_iter())
         })
@@ -113,6 +144,13 @@ impl Service<Name> for Resolver {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn in_a_cluster_a_policy_names_neither_the_agents_pod_nor_a_metadata_service() {
+        let allows = |address: &str| Reach::Remote.check(address.parse().unwrap()).is_ok();
+        assert_eq!(["127.0.0.1", "0.0.0.0", "::ffff:127.0.0.1", "169.254.169.254"].map(allows), [false; 4]);
+        assert_eq!(["10.96.0.7", "93.184.216.34"].map(allows), [true; 2]);
+    }
 
     #[test]
     fn what_belongs_to_no_host_of_the_internet_is_private() {

@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::metrics::ExternalsMetrics;
 use super::modules::Fetcher;
-use super::reach::Reach;
+use super::reach::{Limits, Reach};
 use super::store::Store;
 use super::{Failure, discovery, run, server};
 use crate::metrics::Metrics;
@@ -29,6 +29,10 @@ pub struct ExternalsSettings {
     pub address: Option<SocketAddr>,
     /// Whether servers may redirect to private addresses.
     pub allow_private_redirects: bool,
+    /// Whether policies come from a cluster, where their authors don't own the agent's machine.
+    pub in_cluster: bool,
+    /// The registries that may be spoken to in plain text.
+    pub insecure_registries: Vec<String>,
 }
 
 impl ExternalsSettings {
@@ -64,12 +68,20 @@ pub fn start(
     tasks: &Tasks,
     stop: &CancellationToken,
 ) -> anyhow::Result<watch::Receiver<Arc<Externals>>> {
-    let ExternalsSettings { modules, address: _, allow_private_redirects } = settings;
+    let ExternalsSettings { modules, address: _, allow_private_redirects, in_cluster, insecure_registries } = settings;
     let metrics = metrics.with_registry(ExternalsMetrics::new);
-    let redirects = if *allow_private_redirects { Reach::Anywhere } else { Reach::Public };
+    let limits = Limits {
+        named: if *in_cluster && !allow_private_redirects { Reach::Remote } else { Reach::Anywhere },
+        redirects: if *allow_private_redirects { Reach::Anywhere } else { Reach::Public },
+        insecure_registries: insecure_registries.clone(),
+    };
     let (tell, answers) = watch::channel(Arc::default());
 
-    let ask = move |issuer: Arc<Issuer>| async move { discovery::ask(&issuer, redirects).await };
+    let of_issuers = limits.clone();
+    let ask = move |issuer: Arc<Issuer>| {
+        let limits = of_issuers.clone();
+        async move { discovery::ask(&issuer, &limits).await }
+    };
     let asking = run(wanted.clone(), tell.clone(), ask, metrics.clone(), stop.clone());
     tasks.essential("asking OpenID Connect issuers", asking);
 
@@ -77,7 +89,7 @@ pub fn start(
     let fetcher = match folder.and_then(Store::open) {
         Ok(store) => {
             server::serve(store.clone(), listener, certificates, tasks, stop)?;
-            Ok(Fetcher { store, redirects, metrics: metrics.clone() })
+            Ok(Fetcher { store, limits, metrics: metrics.clone() })
         }
         // Only Wasm fetches fail; the rest of the agent keeps working.
         Err(error) => Err(Failure::Permanent(format!("the agent has no place for modules: {error:#}"))),

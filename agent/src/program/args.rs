@@ -103,10 +103,14 @@ pub struct Args {
     #[arg(long, value_name = "ADDRESS")]
     pub wasm_address: Option<SocketAddr>,
 
-    /// Lets servers that policies name (OpenID Connect issuers, sources of Wasm modules) redirect the agent to private
-    /// addresses. Whoever may write policies can then reach by it what only the agent reaches.
+    /// Lets OIDC issuers and Wasm sources redirect the agent to private addresses and, in a cluster, be at loopback or
+    /// cloud metadata addresses. Policy authors can then send requests to what only the agent reaches.
     #[arg(long)]
     pub allow_private_redirects: bool,
+
+    /// A registry of Wasm images, as HOST or HOST:PORT, that may be used over plain HTTP. May be repeated.
+    #[arg(long, value_name = "REGISTRY", env = "GATEWAY_INSECURE_REGISTRIES", value_delimiter = ',')]
+    pub insecure_registry: Vec<String>,
 
     /// The directory with tls.crt, tls.key and ca.crt, which are read again when they change [default: /certs in a
     /// cluster, else none].
