@@ -19,10 +19,10 @@ cd "$(dirname "$0")/.."
 
 CLUSTER=${CLUSTER:-../shared/cluster/cluster}
 AGENT_IMAGE=${AGENT_IMAGE:-ghcr.io/gateway-agent/gateway-agent:v$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)}
-ENVOY_IMAGE=docker.io/envoyproxy/envoy:distroless-v1.39.0
+ENVOY_IMAGE=docker.io/envoyproxy/envoy:distroless-v1.39.6
 ECHO_IMAGE=registry.k8s.io/gateway-api/echo-basic
 ECHO_TAGS="v1.5.1 v1.6.0-dev.2 v1.6.0-dev.3"
-RATELIMIT_IMAGE=docker.io/envoyproxy/ratelimit:17b1956c
+RATELIMIT_IMAGE=docker.io/envoyproxy/ratelimit:3dfe2f9a
 REDIS_IMAGE=docker.io/library/redis:7
 COREDNS_IMAGE=registry.k8s.io/coredns/coredns:v1.12.2
 mkdir -p "${CARGO_TARGET_DIR:-target}/cluster"

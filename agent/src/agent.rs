@@ -196,6 +196,7 @@ impl Agent {
             authors: cluster.as_ref().map_or(WriteTimeSource::Files, |Cluster { client, seen, .. }| {
                 WriteTimeSource::Cluster { client: client.clone(), seen: seen.clone() }
             }),
+            configuration: Arc::clone(&settings.file),
             extensions: config.extension_kinds().into(),
             access: match (&client, &settings.certificates) {
                 (Some(client), Some(_)) => Access::checked(client),
@@ -360,7 +361,7 @@ fn reached_from_here(address: SocketAddr) -> SocketAddr {
 fn start_host(settings: &HostSettings, guard_program: PathBuf) -> anyhow::Result<Host> {
     let HostSettings { state_dir, envoy_binary, grace, drain_timeout: _ } = settings;
     let envoy = envoy_binary::find(envoy_binary.as_deref(), std::env::var_os("PATH").as_deref())?;
-    if envoy.version != ENVOY_VERSION {
+    if !gateway_shared::explain::proxies::is_made_for(&envoy.version) {
         warn!(
             version = envoy.version,
             "this Envoy is not {ENVOY_VERSION}, for which the configuration is made; what it doesn't know it will reject"

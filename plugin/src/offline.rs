@@ -102,8 +102,7 @@ pub fn read(files: &Files, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         Some(named) => named,
         None => found_configuration(configurations, printer)?,
     };
-    // Translate as an agent would.
-    configuration.settings.strict = true;
+    configuration.settings.input_lacks_control_plane = true;
     Ok(Read { files, objects, configuration })
 }
 
@@ -117,6 +116,17 @@ pub struct Configuration {
 }
 
 impl Configuration {
+    fn of(DecodedConfig { config, extras, warnings: _ }: DecodedConfig) -> Self {
+        let mut settings = Config::new(&config);
+        if let Some(namespace) = extras.namespace {
+            settings.controller_namespace = namespace;
+        }
+        if let Some(domain) = extras.dns_domain {
+            settings.dns_domain = domain;
+        }
+        Self { file: Arc::new(config), settings }
+    }
+
     /// The settings for rendering a fleet's objects. No control plane runs here, so the shutdown manager's image
     /// defaults to Envoy Gateway's.
     pub fn infra(&self) -> infra::settings::Settings {
@@ -155,8 +165,7 @@ pub fn named_configuration(
 /// # Errors
 /// When it is invalid.
 pub fn configuration_in(name: &str, text: &str) -> Result<Configuration, Failure> {
-    let DecodedConfig { config, .. } = decode::config(name, text).map_err(|findings| in_files(&findings))?;
-    Ok(Configuration { settings: Config::new(&config), file: Arc::new(config) })
+    decode::config(name, text).map(Configuration::of).map_err(|findings| in_files(&findings))
 }
 
 /// The configuration found among the manifests, or the defaults if there is none.
@@ -176,16 +185,9 @@ type ReadConfig = Result<DecodedConfig, Vec<Finding>>;
 /// Derives the settings from a decoded configuration, and prints its warnings.
 fn configuration(read: ReadConfig, printer: &mut Printer<'_>) -> Result<Configuration, Failure> {
     match read {
-        Ok(DecodedConfig { config, extras, warnings }) => {
-            warnings.iter().for_each(|warning| printer.warning(&warning.to_string()));
-            let mut settings = Config::new(&config);
-            if let Some(namespace) = extras.namespace {
-                settings.controller_namespace = namespace;
-            }
-            if let Some(domain) = extras.dns_domain {
-                settings.dns_domain = domain;
-            }
-            Ok(Configuration { file: Arc::new(config), settings })
+        Ok(decoded) => {
+            decoded.warnings.iter().for_each(|warning| printer.warning(&warning.to_string()));
+            Ok(Configuration::of(decoded))
         }
         Err(findings) => Err(in_files(&findings)),
     }
@@ -215,11 +217,7 @@ fn objects(
     let mut passed_over = Vec::new();
     let mut errors = Vec::new();
     let mut places: BTreeMap<(String, ObjectKey), (String, usize)> = BTreeMap::new();
-    let decode = |file: &SourceFile| {
-        let SourceFile { name, path: _, text } = file;
-        if as_stored { decode::manifests(name, text) } else { decode::applied(name, text) }
-    };
-    let decoded: Vec<Decoded> = files.iter().map(decode).collect();
+    let decoded = decode::files(files.iter().map(|file| (file.name.as_str(), file.text.as_str())), as_stored);
     let beside = || decoded.iter().flat_map(|it| &it.configurations).filter_map(|it| it.read.as_ref().ok());
     let kinds: Vec<_> = match named {
         Some(named) => named.settings.extension_kinds(),

@@ -46,13 +46,16 @@ pub struct Config {
     pub xds_name_scheme_v2: bool,
     /// The proxies run on this host, beside the control plane.
     pub running_on_host: bool,
-    /// The result is sent to proxies that already have a configuration, so no update may leave a route unprotected even
-    /// briefly.
-    pub serving: bool,
-    /// Configuration that Envoy would reject is a fault of the object it comes from; Envoy Gateway passes it on, which
-    /// blocks updates for the whole port or fleet. Also fails closed where Envoy Gateway fails open. Off when results
-    /// are compared with Envoy Gateway's.
-    pub strict: bool,
+    /// Objects come from a cluster's tenants and proxies run in pods, where loopback has Envoy's admin interface.
+    pub protects_loopback: bool,
+    /// The input is a user's manifests, which don't include the control plane's own objects. If the proxies' certificate
+    /// isn't among them, it is unknown rather than missing.
+    pub input_lacks_control_plane: bool,
+    /// EnvoyProxies may patch the Kubernetes objects of their fleets (runtime flag `EnvoyProxyPatch`).
+    pub envoy_proxy_patch: bool,
+    /// Dynamic resolvers don't connect to loopback or cloud metadata addresses (runtime flag
+    /// `DynamicResolverProtection`).
+    pub dynamic_resolver_protection: bool,
     /// Where proxies fetch Wasm modules over plain HTTP; `None` if a Service in the cluster serves them.
     pub module_server: Option<SocketAddr>,
     /// The proxies are managed by a remote infrastructure provider.
@@ -99,13 +102,25 @@ impl Config {
             per_resource_system_ca_secret: file.runtime_flag(&RuntimeFlag::PerResourceSystemCaSecret),
             xds_name_scheme_v2: file.runtime_flag(&RuntimeFlag::XdsNameSchemeV2),
             running_on_host: file.runs_on_host(),
-            serving: false,
-            strict: false,
+            protects_loopback: file.runs_on_kubernetes() && !file.runs_on_host(),
+            input_lacks_control_plane: false,
+            envoy_proxy_patch: file.runtime_flag(&RuntimeFlag::EnvoyProxyPatch),
+            dynamic_resolver_protection: file.runtime_flag(&RuntimeFlag::DynamicResolverProtection),
             module_server: None,
             infra_remotely_managed: file.infra_is_remote(),
             extension_servers: file.extension_managers().iter().map(Into::into).collect(),
             default_envoy_proxy: file.envoy_proxy.clone().map(Arc::new),
         }
+    }
+
+    /// `file` as JSON, with the extra keys that give a reader this namespace and DNS domain.
+    pub fn with_extras(&self, file: &EnvoyGateway) -> serde_json::Value {
+        let mut document = serde_json::to_value(file).unwrap_or_default();
+        if let Some(fields) = document.as_object_mut() {
+            fields.insert("x-namespace".to_owned(), self.controller_namespace.as_str().into());
+            fields.insert("x-dnsDomain".to_owned(), self.dns_domain.as_str().into());
+        }
+        document
     }
 
     /// The kinds registered by extension servers, without duplicates.

@@ -2,6 +2,29 @@
 
 use ring::digest::{SHA256, digest};
 
+/// The name of the control plane's Deployment, Service, ServiceAccount and Secret.
+pub const CONTROL_PLANE: &str = "envoy-gateway";
+/// The label that selects the control plane's pods.
+pub const CONTROL_PLANE_LABEL: (&str, &str) = ("control-plane", CONTROL_PLANE);
+/// The ConfigMap with the configuration file.
+pub const CONFIG_MAP: &str = "envoy-gateway-config";
+/// The ConfigMap in which certgen publishes the CA certificate that clients verify the agent with.
+pub const AUTHORITY_CONFIG_MAP: &str = "envoy-gateway-ca";
+/// The ConfigMap in which agents share which objects the proxies rejected.
+pub const REFUSED_CONFIG_MAP: &str = "envoy-gateway-refused";
+/// The Secret with the objects that a take-over replaced. It is a Secret because environment variables may be
+/// sensitive.
+pub const TAKE_OVER_BACKUP: &str = "envoy-gateway-before-take-over";
+/// How the names of certgen's Job, ServiceAccount and roles end. They begin with the name of the Helm release.
+pub const CERTGEN_SUFFIX: &str = "-certgen";
+
+/// The name of the rate limit service's objects.
+pub const RATE_LIMIT: &str = "envoy-ratelimit";
+/// The Secret with the rate limit service's certificate.
+pub const RATE_LIMIT_SECRET: &str = "envoy-rate-limit";
+/// The ConfigMap with the rate limit service's metric mappings.
+pub const RATE_LIMIT_CONFIG_MAP: &str = "statsd-exporter-config";
+
 /// The Secret in the agent's namespace whose key signs OIDC cookies.
 pub const OIDC_HMAC_SECRET: &str = "envoy-oidc-hmac";
 
@@ -19,7 +42,7 @@ pub const OWNING_GATEWAY_NAMESPACE: &str = "gateway.envoyproxy.io/owning-gateway
 pub const OWNING_GATEWAY_CLASS: &str = "gateway.envoyproxy.io/owning-gatewayclass";
 
 /// The version of Envoy that configuration is made for.
-pub const ENVOY_VERSION: &str = "1.39.0";
+pub const ENVOY_VERSION: &str = "1.39.6";
 
 /// The folder of a standalone agent's files, in its user's home directory.
 pub const HOST_STATE: &str = ".local/state/envoy-gateway";

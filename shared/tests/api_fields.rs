@@ -7,12 +7,14 @@
 mod reference;
 
 use std::path::Path;
+use std::str::FromStr;
 
 use gateway_shared::api::backend_traffic_policy::BackendTrafficPolicy;
 use gateway_shared::api::client_traffic_policy::ClientTrafficPolicy;
+use gateway_shared::api::duration::Duration;
 use gateway_shared::api::envoy_extension_policy::EnvoyExtensionPolicy;
 use gateway_shared::api::envoy_patch_policy::EnvoyPatchPolicy;
-use gateway_shared::api::kubernetes::metadata::{self, Object};
+use gateway_shared::api::kubernetes::metadata::{self, Object, Timestamp};
 use gateway_shared::api::security_policy::SecurityPolicy;
 use gateway_shared::resources::decode;
 use serde::de::DeserializeOwned;
@@ -71,6 +73,11 @@ impl Policy {
 const REFUSED: &[&str] = &[
     "backendtrafficpolicy-dns-lookup-family",
     "backendtrafficpolicy-with-loadbalancer-invalid-consistent-hash-table-size",
+    "backendtrafficpolicy-with-timeout-error",
+    "clienttrafficpolicy-connection-limit-error",
+    "clienttrafficpolicy-idle-timeout-with-error",
+    "clienttrafficpolicy-timeout-with-error",
+    "httproute-and-backendtrafficpolicy-with-timeout-error",
 ];
 
 /// The longest enumeration of these CRDs is shorter.
@@ -187,8 +194,33 @@ fn compare(source: &str, path: &str, sample: &Value, found: &Value, faults: &mut
             }
         }
         _ if sample == found => {}
+        (Value::String(sample), Value::String(found)) if is_respelled(sample, found) => {}
+        // Envoy Gateway's percentages have 32 bits, too.
+        (Value::Number(sample), Value::Number(found)) if found.is_f64() && as_f32(sample) == as_f32(found) => {}
+        // A quantity may be written as a number.
+        (Value::Number(sample), Value::String(found)) if sample.to_string() == *found => {}
         _ => faults.push(format!("{source}: {path} was {sample} and became {found}")),
     }
+}
+
+fn as_f32(number: &serde_json::Number) -> Option<f32> {
+    number.to_string().parse().ok()
+}
+
+/// Whether both are the same duration or the same time.
+fn is_respelled(one: &str, other: &str) -> bool {
+    fn same<T: FromStr + PartialEq>(one: &str, other: &str) -> bool {
+        matches!((one.parse::<T>(), other.parse::<T>()), (Ok(one), Ok(other)) if one == other)
+    }
+    same::<Duration>(one, other) || same::<Timestamp>(one, other)
+}
+
+#[test]
+fn a_changed_value_is_noticed_and_another_spelling_is_not() {
+    let mut faults = Vec::new();
+    let found = json!({"same": "1m30s", "time": "1s", "text": "b", "number": 2});
+    compare("p", "", &json!({"same": "90s", "time": "2s", "text": "a", "number": 1}), &found, &mut faults);
+    assert_eq!(faults.len(), 3, "{faults:?}");
 }
 
 #[test]
@@ -238,10 +270,9 @@ fn the_policies_of_the_corpus_are_read_without_loss() {
             }
         }
     }
-    // Durations and times have several spellings; some here are no durations at all; and nothing is as good as an empty
-    // list, null or false.
-    let harmless = [" is no duration", " and became ", " was lost: []", " was lost: null", " was lost: false"];
-    faults.retain(|fault| !harmless.iter().any(|text| fault.contains(text)));
+    // An empty list, null and false mean the same as an absent field.
+    let harmless = [" was lost: []", " was lost: null", " was lost: false"];
+    faults.retain(|fault| !harmless.iter().any(|text| fault.ends_with(text)));
     assert!(faults.is_empty(), "{} faults:\n{}", faults.len(), faults.join("\n"));
 }
 

@@ -24,7 +24,7 @@ use gateway_shared::ir::tls::TlsConfig;
 use gateway_shared::ir::xds::Xds;
 use gateway_shared::xds::message::encode;
 use gateway_shared::xds::table::ResourceType;
-use gateway_shared::xds::{self, Cache, Options, Translated, ValidationCache};
+use gateway_shared::xds::{self, Cache, Options, Translated, ValidationCache, plain_name};
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::test_runner::{Config, TestRunner};
 use prost::Message as _;
@@ -366,7 +366,8 @@ fn a_spliced_route_configuration_is_what_the_library_would_encode() {
             ..Xds::default()
         };
         let made = translate(&ir, &Options::default(), &mut Cache::default()).expect("the IR is right");
-        let route = made.table.of(ResourceType::Route).get("listener-0").expect("both listeners share it");
+        let route = made.table.of(ResourceType::Route).iter().find(|it| plain_name(&it.name) == "listener-0");
+        let route = route.expect("both listeners share it");
         let decoded = envoy_types::pb::envoy::config::route::v3::RouteConfiguration::decode(route.body.as_ref())
             .expect("it decodes");
         assert_eq!(decoded.virtual_hosts.len(), 14);
@@ -389,6 +390,6 @@ fn an_endpoint_changes_no_resource_but_its_assignment() {
         assert_eq!(changes, usize::from(kind == ResourceType::Endpoints), "{}", kind.label());
     }
     let (old, new) = (before.table.of(ResourceType::Route), after.table.of(ResourceType::Route));
-    let same = old.iter().zip(new.iter()).all(|(old, new)| Arc::ptr_eq(old, new));
-    assert!(same, "the route configuration is the same object");
+    let same = old.iter().zip(new.iter()).all(|(old, new)| old.body.as_ptr() == new.body.as_ptr());
+    assert!(same, "the route configuration wasn't encoded again");
 }

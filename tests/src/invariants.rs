@@ -159,6 +159,7 @@ mod tests {
         assert_eq!(broken(&table), [] as [&str; 0]);
         let cluster = "httproute/shop/cart/rule/0";
         table.of_mut(ResourceType::Cluster).remove(cluster);
-        assert_eq!(broken(&table), [format!("infra/edge/http refers to cluster {cluster}, which isn't there")]);
+        let routes = &table.of(ResourceType::Route).iter().next().unwrap().name;
+        assert_eq!(broken(&table), [format!("{routes} refers to cluster {cluster}, which isn't there")]);
     }
 }

@@ -24,6 +24,7 @@ pub mod load;
 pub mod manifests;
 pub mod measuring;
 pub mod mistakes;
+pub mod oidc;
 pub mod pieces;
 pub mod policies;
 pub mod proxy_config;

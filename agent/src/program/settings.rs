@@ -46,6 +46,8 @@ const HEALTH_PORT: u16 = 8081;
 /// An agent's settings.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Settings {
+    /// The configuration file.
+    pub file: Arc<EnvoyGateway>,
     /// The files and folders objects are read from; none when they come from a cluster.
     pub files: Vec<PathBuf>,
     /// The cluster objects come from and fleets run in; `None` for files and this host.
@@ -138,7 +140,8 @@ impl Settings {
     /// When the file can't be read or asks for what this agent can't do.
     pub fn read(args: &Args, surroundings: &Surroundings) -> anyhow::Result<Self> {
         let name = args.config.display().to_string();
-        let text = std::fs::read_to_string(&args.config)
+        let text = super::input_file::read(&args.config)
+            .and_then(|bytes| String::from_utf8(bytes).map_err(std::io::Error::other))
             .with_context(|| format!("can't read the configuration file {name}"))?;
         let decoded = decode::config(&name, &text).map_err(|findings| {
             let lines: Vec<String> = findings.iter().map(ToString::to_string).collect();
@@ -149,7 +152,7 @@ impl Settings {
 
     fn new(args: &Args, decoded: DecodedConfig, surroundings: &Surroundings) -> anyhow::Result<Self> {
         let DecodedConfig { config, extras, warnings } = decoded;
-        let mut translation = Config { serving: true, strict: true, ..Config::new(&config) };
+        let mut translation = Config::new(&config);
         if let Some(namespace) = surroundings.namespace.clone().or(extras.namespace) {
             translation.controller_namespace = namespace;
         }
@@ -212,6 +215,8 @@ impl Settings {
             // Without certificates, only Envoys on this machine are served by default.
             address: args.wasm_address.or_else(|| certificates.as_ref().map(|_| here(MODULE_PORT))),
             allow_private_redirects: args.allow_private_redirects,
+            in_cluster,
+            insecure_registries: args.insecure_registry.clone(),
         };
         if in_cluster && certificates.is_none() {
             refuse_plain_text(externals.address, "what serves Wasm modules", "--wasm-address 127.0.0.1:18002")?;
@@ -246,6 +251,7 @@ impl Settings {
             log_level: args.log_level.clone().unwrap_or_else(|| log_level(&config)),
             log_format: args.log_format.unwrap_or_else(|| log_format(&config)),
             warnings,
+            file: Arc::new(config),
         })
     }
 
@@ -271,6 +277,7 @@ impl Settings {
             log_level: _,
             log_format: _,
             warnings: _,
+            file: _,
         } = self;
         [
             (*files != newer.files, "the files that are read"),

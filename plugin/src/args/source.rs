@@ -24,8 +24,7 @@ pub struct Files {
     #[arg(long, value_name = "FILE", requires = "filename")]
     pub externals: Option<PathBuf>,
 
-    /// The manifests were read back from a cluster: defaults are in them, and no rule is checked again. `translate` then
-    /// leaves out what we do more strictly than Envoy Gateway (docs/compat.md)
+    /// The manifests were read back from a cluster: skip CRD defaults and validation
     #[arg(long, requires = "filename")]
     pub as_stored: bool,
 

@@ -16,9 +16,10 @@ use gateway_shared::explain::filter::{Filter, LabelTerm};
 use gateway_shared::explain::graph::{Graph, Node, Readable, Selection, graph};
 use gateway_shared::explain::proxies::{Gateways, ProxyList};
 use gateway_shared::explain::question::Question;
-use gateway_shared::explain::report::{Recording, Report};
+use gateway_shared::explain::report::{Recording, Report, Subject};
 use gateway_shared::explain::status::{self, StatusList};
 use gateway_shared::explain::{explain, resolve};
+use gateway_shared::gatewayapi::secrets::redacted::redacted;
 use gateway_shared::inspect::levels::LogLevelList;
 use gateway_shared::inspect::representation::representation;
 use gateway_shared::inspect::resources::ResourceList;
@@ -30,7 +31,7 @@ use gateway_shared::proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, LogLines, LogsRequest, ProxiesRequest, RepresentationRequest,
     ResourcesRequest, StatusRequest, Target, VersionResponse,
 };
-use gateway_shared::redaction;
+use gateway_shared::redaction::objects::align;
 use gateway_shared::resources::{Resources, decode};
 use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Request;
@@ -39,6 +40,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::archive::{self, Texts};
+use super::contents::as_redacted;
 use super::{
     ABOUT, BOOTSTRAPS, CONFIGURATION, GRAPH, HELD, LEVELS, LOGS, OBJECTS, PROXIES, REPORTS, SERVED, STATUS, TRAFFIC,
     VERSION,
@@ -81,7 +83,7 @@ impl Recorded {
         let configuration =
             texts.get(CONFIGURATION).map(|text| offline::configuration_in(&format!("{name}: {CONFIGURATION}"), text));
         let mut configuration = configuration.transpose()?.unwrap_or_default();
-        configuration.settings.strict = true;
+        configuration.settings.input_lacks_control_plane = true;
         configuration.settings.controller_namespace.clone_from(&about.control_plane_namespace);
         Ok(Self { about, name, texts, configuration, outcome: OnceCell::new() })
     }
@@ -112,14 +114,7 @@ impl Recorded {
         });
         let objects = items.flatten().filter_map(|item| {
             let kind = ObjectKind::named(item.get("kind")?.as_str()?)?;
-            match decode::object(kind, &item).ok()? {
-                AnyObject::Secret(secret) => {
-                    let mut secret = Arc::unwrap_or_clone(secret);
-                    secret.redacted = true;
-                    Some(secret.into())
-                }
-                other => Some(other),
-            }
+            decode::object(kind, &item).ok().map(as_redacted)
         });
         let mut resources: Resources = objects.collect();
         resources.set_now(self.about.at);
@@ -228,11 +223,20 @@ impl Recorded {
     /// When the Gateway is ambiguous.
     pub fn trace(&self, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
         let sources = Sources::default();
-        trace(&Facts::new(self.with_objects()?, &sources, None), request, gateway).map_err(|Unclear(gateways)| {
+        let traced = trace(&Facts::new(self.with_objects()?, &sources, None), request, gateway);
+        let mut traced = traced.map_err(|Unclear(gateways)| {
             let names: Vec<String> = gateways.iter().map(ToString::to_string).collect();
             Failure::new(Exit::Usage, format!("several Gateways may be meant: {}", names.join(", ")))
                 .hint("name one: --gateway NAMESPACE/NAME")
-        })
+        })?;
+        if !traced.redacted.is_empty() {
+            // They are about a route that may not be the one that matches.
+            (traced.cause, traced.fix) = (None, Vec::new());
+        }
+        let altered = self.about.altered.iter().filter(|object| may_affect(object, &traced));
+        let notes: Vec<String> = altered.map(|object| format!("redaction changes the status of {object}")).collect();
+        traced.redacted.extend(notes);
+        Ok(traced)
     }
 
     /// The proxies of the Gateways of `request`.
@@ -382,27 +386,30 @@ impl Recorded {
         Ok(drawn)
     }
 
-    /// Previews applying `objects` to the archived state. Secret values can't be compared, and count as unchanged.
+    /// Previews applying `objects` to the archived state. Redacted values are assumed to be unchanged.
     ///
     /// # Errors
     /// When the archive has no objects.
     pub fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure> {
         let resources = &self.with_objects()?.resources;
+        let mut is_assumed = false;
         let comparable = |object: &AnyObject| {
-            let mut manifest = object.manifest().unwrap_or_default();
-            redaction::object(object.row(), &mut manifest);
-            match decode::object(object.row(), &manifest) {
-                Ok(AnyObject::Secret(secret)) => {
-                    let there = resources.secrets().get(&object.key());
-                    there.is_none_or(|there| there.data != secret.data).then(|| object.clone())
-                }
-                other => Some(other.unwrap_or_else(|_| object.clone())),
+            if let AnyObject::Secret(secret) = object {
+                let there = resources.secrets().get(&object.key());
+                return there.is_none_or(|there| there.data != redacted(secret).data).then(|| object.clone());
             }
+            let recorded = resources.get(object.kind(), &object.key()).and_then(|it| it.manifest().ok());
+            let mut manifest = object.manifest().unwrap_or_default();
+            is_assumed |= recorded.is_some_and(|recorded| align(object.row(), &mut manifest, &recorded));
+            Some(decode::object(object.row(), &manifest).unwrap_or_else(|_| object.clone()))
         };
         let compared: Vec<AnyObject> = objects.iter().filter_map(comparable).collect();
         let mut preview = preview(resources, &compared, &self.configuration.settings, &Nameable::Everything);
         if compared.len() < objects.len() {
             preview.assumed.push("values of Secrets stay as they were: an archive doesn't have them".to_owned());
+        }
+        if is_assumed {
+            preview.assumed.push("redacted values are unchanged: the bundle doesn't have them".to_owned());
         }
         Ok(preview)
     }
@@ -416,6 +423,15 @@ impl Recorded {
         let text = |field: &str| document.get(field).and_then(Value::as_str).unwrap_or_default().to_owned();
         Ok(VersionResponse { version: text("version"), api_version: text("apiVersion") })
     }
+}
+
+/// Whether `object` is a Route of the traced host, or another object in a namespace that the request passes.
+fn may_affect(object: &Subject, traced: &Trace) -> bool {
+    let mut passed = traced.considered.iter().filter_map(|route| route.object.as_ref()).chain(&traced.gateway);
+    if object.kind.ends_with("Route") {
+        return passed.any(|it| it.kind == object.kind && it.key() == object.key());
+    }
+    object.namespace.is_empty() || traced.gateway.is_none() || passed.any(|it| it.namespace == object.namespace)
 }
 
 /// Parses a `namespace/name` key.

@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use gateway_shared::explain::facts::sources::Sources;
 use gateway_shared::extension_server::{Answers, Question};
+use gateway_shared::gatewayapi::fleets::fleet::{Fleet, GatewayContext};
 use gateway_shared::gatewayapi::status::object::{ObjectStatus, object_statuses};
 use gateway_shared::gatewayapi::status::policies::patched_status;
+use gateway_shared::gatewayapi::translate::Translation;
 use gateway_shared::infra::render::render;
 use gateway_shared::inspect::representation::representation;
 use gateway_shared::reading::read;
@@ -36,17 +38,18 @@ pub fn run(asked: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>
     }
     match &asked.from {
         From::GatewayApi => {
-            let mut read = offline::read(&asked.files, reader, printer)?;
-            // Objects read back from a cluster are translated as Envoy Gateway would, so that the two can be compared.
-            read.configuration.settings.strict = !asked.files.as_stored;
-            let offline = offline::translate_read(&asked.files, read, reader, printer)?;
+            let offline = offline::translate(&asked.files, reader, printer)?;
             of_objects(asked, &offline, printer)
         }
         From::Bundle(_) if !asked.files.filename.is_empty() => {
             Err(Failure::new(Exit::Usage, "-f and --from name two things to translate: leave one out"))
         }
         From::Bundle(path) => {
-            let (configuration, outcome) = Recorded::open(path)?.translated();
+            let recorded = Recorded::open(path)?;
+            for object in &recorded.about.altered {
+                printer.warning(&format!("redaction changes the status of {object}; `explain` has the recorded one"));
+            }
+            let (configuration, outcome) = recorded.translated();
             let offline = Offline { configuration, outcome, sources: Sources::default(), files: Vec::new() };
             of_objects(asked, &offline, printer)
         }
@@ -89,7 +92,19 @@ fn of_objects(asked: &Translate, offline: &Offline, printer: &mut Printer<'_>) -
         document.insert("xds".to_owned(), Value::Object(tables));
     }
     if to.contains(&To::Infra) {
-        let fleets = translation.infra().map(|(key, ir)| (Some(key), ir.as_ref()));
+        let (refused, fleets): (Vec<_>, Vec<_>) =
+            translation.fleets.values().partition(|fleet| has_invalid_envoy_proxy(translation, fleet));
+        for context in translation.fleets.values().filter(|fleet| fleet.stays_as_it_is()).flat_map(|it| &it.gateways) {
+            let Some(fault) = context.failed.as_ref().or(context.rejected.as_ref()) else { continue };
+            let message = format!("{}: the agent creates or changes no objects for it: {fault}", context.parent());
+            if refused.iter().any(|fleet| fleet.ir_key == context.ir_key) {
+                printer.error(&message, &[]);
+                problems = true;
+            } else {
+                printer.warning(&message);
+            }
+        }
+        let fleets = fleets.into_iter().map(|fleet| (Some(&fleet.ir_key), fleet.infra.as_ref()));
         let (objects, rendered) = rendered(fleets, &offline.configuration, printer);
         document.insert("infra".to_owned(), objects);
         problems |= !rendered;
@@ -236,7 +251,8 @@ fn representations_in<T: DeserializeOwned + Default>(
         Failure::new(Exit::BadInput, format!("{name}{place}: no intermediate representation: {error}"))
     };
     let mut found = Vec::new();
-    for document in serde_yaml::Deserializer::from_str(text) {
+    let documents = gateway_shared::yaml::documents(text);
+    for document in documents.map_err(|error| Failure::new(Exit::BadInput, format!("{name}: {error}")))? {
         let document = Value::deserialize(document).map_err(|error| {
             let place = error.location().map(|location| format!(":{}", location.line())).unwrap_or_default();
             bad(&place, &error)
@@ -266,8 +282,18 @@ fn representations_in<T: DeserializeOwned + Default>(
     Ok(found)
 }
 
+/// Whether the fleet isn't rendered because the EnvoyProxy of a Gateway or of its class is invalid.
+fn has_invalid_envoy_proxy(translation: &Translation, fleet: &Fleet) -> bool {
+    let is_invalid = |context: &GatewayContext| {
+        let class = translation.classes.get(context.gateway.spec.gateway_class_name.as_str());
+        !context.own_envoy_proxy_faults.is_empty() || class.is_some_and(|class| !class.envoy_proxy_faults.is_empty())
+    };
+    fleet.stays_as_it_is() && fleet.gateways.iter().any(|context| is_invalid(context))
+}
+
 /// The resources of a fleet as JSON, under the field names that scripts rely on.
 fn envoy_resources(table: &Table, only: Type) -> Result<Value, Failure> {
+    let table = xds::with_plain_names(table);
     let mut document = Map::new();
     for (name, kind, of) in [
         ("listeners", ResourceType::Listener, Type::Listener),

@@ -14,8 +14,8 @@ use super::objects::{is_ours, key};
 use crate::cluster::Cluster;
 use crate::exit::{Exit, Failure};
 
-/// The Secret that holds the backup. It is a Secret because environment variables may be sensitive.
-pub const NAME: &str = "envoy-gateway-before-take-over";
+/// The Secret that holds the backup.
+pub const NAME: &str = gateway_shared::names::TAKE_OVER_BACKUP;
 
 const KEY: &str = "objects.json";
 

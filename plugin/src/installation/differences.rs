@@ -2,26 +2,31 @@
 //! changed.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::written::WrittenKind;
 use gateway_shared::config::Config;
 use gateway_shared::gatewayapi::status::differences::{Difference, changed, difference};
 use gateway_shared::gatewayapi::status::subjects::{Subject, SubjectKind};
-use gateway_shared::install::Options;
+use gateway_shared::install::{InstallKind, Options};
+use gateway_shared::names::FLEET_LABELS;
 use gateway_shared::resources::{Resources, decode};
 use serde_json::Value;
 
-use super::live::{objects, readable};
+use super::downgrades;
+use super::live::{list, objects, readable};
 use crate::cluster::Cluster;
 use crate::exit::Failure;
-use crate::offline;
+use crate::offline::{self, Configuration};
 
 /// What was found.
 #[derive(Clone, Debug, Default)]
 pub struct Differences {
     /// The objects that would fail closed or be partly ignored.
     pub found: Vec<Difference>,
+    /// The Gateways whose proxies would get an older Envoy, or no updates.
+    pub downgrades: Vec<Difference>,
     /// The kinds (plurals) that may not be listed.
     pub unlisted: Vec<&'static str>,
 }
@@ -54,7 +59,11 @@ pub async fn gather(cluster: &Cluster, options: &Options) -> Result<Differences,
         }
         // Objects that can't be listed would look as if they were missing.
         if differences.unlisted.is_empty() {
-            differences.add(translated(&objects, &config));
+            let (resources, before) = decoded(&objects);
+            let running = differences.proxies(cluster).await?;
+            let configuration = Configuration { file: Arc::clone(&options.config.file), settings: config };
+            differences.downgrades = downgrades::find(&running, &resources, &configuration);
+            differences.add(changed(resources, &before, &configuration.settings));
         }
     }
     // Objects that fail closed come first.
@@ -62,8 +71,8 @@ pub async fn gather(cluster: &Cluster, options: &Options) -> Result<Differences,
     Ok(differences)
 }
 
-/// Translates the objects, and compares the result with their current statuses.
-fn translated(objects: &[(ObjectKind, Value)], config: &Config) -> Vec<Difference> {
+/// The objects as the input of a translation, and their current statuses.
+fn decoded(objects: &[(ObjectKind, Value)]) -> (Resources, BTreeMap<Subject, Value>) {
     let mut resources = Resources::default();
     let mut before = BTreeMap::new();
     for (kind, value) in objects {
@@ -74,7 +83,7 @@ fn translated(objects: &[(ObjectKind, Value)], config: &Config) -> Vec<Differenc
         resources.insert(object);
     }
     offline::now().into_iter().for_each(|now| resources.set_now(now));
-    changed(resources, &before, config)
+    (resources, before)
 }
 
 impl Differences {
@@ -86,6 +95,19 @@ impl Differences {
                 self.found.push(difference);
             }
         }
+    }
+
+    /// Lists the Deployments and DaemonSets of proxies. If that is forbidden, records the kind.
+    async fn proxies(&mut self, cluster: &Cluster) -> Result<Vec<Value>, Failure> {
+        let labels = FLEET_LABELS.map(|(key, value)| format!("{key}={value}")).join(",");
+        let mut found = Vec::new();
+        for kind in [InstallKind::Deployment, InstallKind::DaemonSet] {
+            match readable(list(cluster, kind, &labels).await)? {
+                Some(workloads) => found.extend(workloads),
+                None => self.unlisted.push(kind.plural()),
+            }
+        }
+        Ok(found)
     }
 
     /// Lists the objects of a kind. If that is forbidden, records the kind and returns none.

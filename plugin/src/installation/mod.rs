@@ -5,6 +5,7 @@ pub mod backup;
 pub mod checks;
 pub mod differences;
 pub mod documents;
+mod downgrades;
 pub mod facts;
 pub mod gateway_api;
 pub mod live;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::api::kinds::{ObjectKind, kinds};
 use crate::api::kubernetes::metadata::{Object, ObjectKey, ObjectMeta, manifest};
+use crate::api::unknown_fields::UnknownFields;
 use crate::api::written::Written;
 
 /// Generates the enum, its conversions and the accessors common to all kinds.
@@ -44,6 +45,17 @@ macro_rules! any_object {
                     $(Self::$kind(object) => object.metadata(),)+
                     Self::Written(object) => &object.metadata,
                 }
+            }
+
+            /// The object with the fields at `paths` recorded as unknown. Policies keep their whole `spec` instead.
+            #[must_use]
+            pub fn with_unknown_fields(mut self, paths: Vec<String>) -> Self {
+                let fields = UnknownFields::new(self.row(), paths);
+                match &mut self {
+                    $(Self::$kind(object) => Arc::make_mut(object).metadata.unknown_fields = fields,)+
+                    Self::Written(_) => {}
+                }
+                self
             }
 
             /// The identity among objects of the kind.

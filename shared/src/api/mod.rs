@@ -20,4 +20,5 @@ pub mod policy;
 pub mod schema;
 pub mod security_policy;
 pub mod string_match;
+pub mod unknown_fields;
 pub mod written;

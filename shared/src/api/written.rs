@@ -128,7 +128,8 @@ impl Document {
         drop(status);
         let namespace = metadata.namespace.as_deref().unwrap_or("default");
         let id = WrittenId { kind, key: ObjectKey::new(namespace, &metadata.name) };
-        let targets = targets(&spec);
+        let is_misdirected = kind == WrittenKind::EnvoyPatchPolicy && !targets_a_fleet(&spec);
+        let targets = if is_misdirected { fleets_named(&spec) } else { targets(&spec) };
         Written { id, metadata, spec, targets, refusals: Vec::new() }
     }
 }
@@ -259,6 +260,18 @@ fn references(spec: &Value) -> impl Iterator<Item = &Value> {
 
 fn kind(reference: &Value) -> Option<TargetKind> {
     TargetKind::named(text(reference, "group"), text(reference, "kind")?)
+}
+
+/// Whether the `targetRef` of an EnvoyPatchPolicy is to a Gateway or a GatewayClass. Its CRD takes any kind.
+pub fn targets_a_fleet(spec: &Value) -> bool {
+    references(spec).all(|reference| matches!(kind(reference), Some(TargetKind::Gateway | TargetKind::GatewayClass)))
+}
+
+/// The Gateway and the GatewayClass with the name in a reference of another kind: the policy's status is reported there.
+fn fleets_named(spec: &Value) -> Vec<Target> {
+    let kinds = [TargetKind::Gateway, TargetKind::GatewayClass];
+    let named = |name: Arc<str>| kinds.map(|kind| Target::Named { kind, name: Arc::clone(&name), section: None });
+    references(spec).filter_map(name).flat_map(named).collect()
 }
 
 fn name(reference: &Value) -> Option<Arc<str>> {

@@ -200,11 +200,10 @@ catalogue! {
     NO_ROUTES = 2206, Error, "Nothing came of the Route",
         "The Route is attached, but no listener carries a route of it.",
         "Correct the findings of the layers before this one.";
-    CLOSED_BY_POLICY = 2207, Error, "A policy asks for what this version doesn't know",
-        "The definitions in the cluster are newer than the agent. The policy has a field that it doesn't know, and that may keep \
-         somebody out. What the policy covers is closed rather than left open: routes answer with status 500, nothing is sent to \
-         backends.",
-        "Upgrade the agent: kubectl gateway upgrade. Or, if what the policy covers may be open, take the field out of it.";
+    CLOSED_BY_POLICY = 2207, Error, "An object has a field that this version doesn't know",
+        "A policy, Gateway or ListenerSet has a field from a newer API than the agent's. The field may restrict access, so what \
+         it covers fails closed: routes return 500, and backends get no traffic.",
+        "Upgrade the agent with `kubectl gateway upgrade`. Or remove the field, if the routes may be served without it.";
     NO_EFFECT_YET = 2208, Warning, "A setting has no effect yet",
         "A policy, EnvoyProxy or Backend sets something that this version doesn't do. Leaving it out protects nobody less.",
         "Nothing, if you can do without; the status of the policy says when it has an effect.";
@@ -279,6 +278,10 @@ catalogue! {
         "What is served follows the object, but its `status` is about an earlier generation, or isn't there. Whoever waits for it, \
          `kubectl wait` or a pipeline, waits in vain.",
         "Statuses are written by the agent that leads: `kubectl gateway check` says whether one does, and its log why it can't write.";
+    WEAK_OIDC_COOKIES = 6105, Warning, "The bootstrap leaves OIDC cookies on AES-CBC",
+        "The Gateway has routes with OIDC, and `spec.bootstrap` of its EnvoyProxy drops the runtime keys that switch Envoy to \
+         AES-GCM. An attacker who has a session cookie can decrypt its tokens (CVE-2026-47775).",
+        "Add the keys to a `static_layer` of `layered_runtime` in the bootstrap, or use `type: Merge`.";
     NO_SUCH_OBJECT = 9101, Error, "There is no such object",
         "Nothing that was read, or that the agent knows, has this kind, namespace and name.",
         "Check kind, namespace (-n) and name; `status -A` lists what there is.";

@@ -49,7 +49,9 @@ fn grants(grant: &ReferenceGrant, from: ReferenceFrom<'_>, to: ReferenceTo<'_>) 
         .from
         .iter()
         .any(|entry| entry.namespace == from.namespace && entry.group == from.group && entry.kind == from.kind);
+    // A field that this version doesn't know may narrow the grant.
     from_allowed
+        && grant.metadata.unknown_fields.first().is_none()
         && grant.spec.to.iter().any(|entry| {
             entry.group == to.group
                 && entry.kind == to.kind

@@ -1,19 +1,15 @@
 //! Reports TLS ciphers, curves and signature algorithms that Envoy doesn't support as faults.
 
-use crate::config::Config;
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::values::tls_parameters::{self, Unknown};
 
-/// The first unsupported name, with a path relative to the TLS settings. Curves and signature algorithms are checked
-/// only if `config` is strict: Envoy Gateway checks only ciphers.
+/// The first unsupported name, with a path relative to the TLS settings.
 pub(in crate::gatewayapi) fn fault(
-    config: &Config,
     ciphers: &[String],
     curves: &[String],
     signatures: &[String],
     reason: &'static str,
 ) -> Option<Diagnostic> {
-    let (curves, signatures) = if config.strict { (curves, signatures) } else { (&[][..], &[][..]) };
     let Unknown { field, index, message } = tls_parameters::unknown(ciphers, curves, signatures)?;
     Some(Diagnostic::new(FieldPath::root(), reason, message).within_item(field, index))
 }

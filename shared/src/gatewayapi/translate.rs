@@ -14,6 +14,7 @@ use super::engine::view::{Attachments, View};
 use super::fleets::classes::{self, ClassDecision};
 use super::fleets::fleet::{Fleet, GatewayContext};
 use super::fleets::{self, FleetPlan};
+use super::policies::client_traffic::default_host;
 use super::policies::security::geo_ip;
 use super::routes::http::request_route;
 use super::routes::tcp::tcp_route;
@@ -298,8 +299,15 @@ fn assemble(
             Some(old) if unchanged && untouched() => Arc::clone(old),
             _ => Arc::new(with_routes(fleet, &cache.assembly)),
         };
+        let fleet = match default_host::with_faults(&fleet.policies, &assembled) {
+            None => Arc::clone(fleet),
+            Some(policies) => {
+                let fleet = Fleet { policies, ..Fleet::clone(fleet) };
+                last.fleets.get(key).filter(|old| ***old == fleet).map_or_else(|| Arc::new(fleet), Arc::clone)
+            }
+        };
         xds.insert(Arc::clone(key), assembled);
-        fleets.insert(Arc::clone(key), Arc::clone(fleet));
+        fleets.insert(Arc::clone(key), fleet);
     }
     listeners.retain(|_, summary| summary.attached > 0);
     let wanted = cache.fleets.external_reads().chain(cache.routes.external_reads()).collect();
@@ -313,6 +321,7 @@ fn with_routes(fleet: &Fleet, assembly: &Assembly) -> ir::xds::Xds {
     for listener in &mut xds.http {
         listener.routes = assembly.routes(&listener.core.name);
         geo_ip::keep_what_is_used(listener);
+        default_host::take_from_routes(listener);
         if assembly.has_grpc(&listener.core.name) {
             let GrpcSettings { enable_grpc_web, enable_grpc_stats } = listener.grpc.get_or_insert_default();
             enable_grpc_web.get_or_insert(true);

@@ -1,10 +1,12 @@
 //! Faults of an EnvoyProxy that only rendering reveals: in bootstrap overrides and object patches.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::bootstrap::{Options, bootstrap, customize, telemetry};
+use super::bootstrap::{Options, bootstrap, customize, oidc, telemetry};
+use super::object::InfraObject;
 use super::render::render;
 use super::settings::Settings;
+use crate::api::envoy_gateway::RuntimeFlag;
 use crate::api::envoy_gateway::defaults::SHUTDOWN_MANAGER_IMAGE;
 use crate::config::Config;
 use crate::diagnostic::Diagnostic;
@@ -13,20 +15,32 @@ use crate::reading::read;
 
 /// Why a fleet can't be rendered as its EnvoyProxy specifies. Paths begin at the InfraIR.
 pub fn faults(infra: &Infra, config: &Config) -> Vec<Diagnostic> {
-    let Some(fleet) = infra.proxy.as_ref().filter(|_| !config.infra_remotely_managed) else { return Vec::new() };
-    let Some(proxy) = &fleet.config else { return Vec::new() };
+    rendered_bootstrap(infra, config).and_then(Result::err).unwrap_or_default()
+}
+
+/// The runtime keys for OIDC cookies that lack their safe value in the bootstrap of the fleet's proxies, each with that
+/// value.
+pub fn unsafe_oidc_keys(infra: &Infra, config: &Config) -> Vec<(&'static str, bool)> {
+    rendered_bootstrap(infra, config).and_then(Result::ok).map(|text| oidc::missing(&text)).unwrap_or_default()
+}
+
+/// Renders the fleet, and returns the bootstrap of its proxies. `None` if it has no EnvoyProxy, or isn't ours to run.
+fn rendered_bootstrap(infra: &Infra, config: &Config) -> Option<Result<String, Vec<Diagnostic>>> {
+    let fleet = infra.proxy.as_ref().filter(|_| !config.infra_remotely_managed)?;
+    let proxy = fleet.config.as_ref()?;
     if config.running_on_host {
         let options = telemetry::on_this_host(Options::on_this_host("127.0.0.1", 0), fleet, &proxy.spec);
-        let faults = customize::customized(bootstrap(&options), proxy.spec.bootstrap.as_ref()).err();
-        return faults
-            .into_iter()
-            .flatten()
-            .map(|fault| fault.within("spec").within("config").within("proxy"))
-            .collect();
+        let text = customize::customized(bootstrap(&options), proxy.spec.bootstrap.as_ref());
+        let located = |fault: Diagnostic| fault.within("spec").within("config").within("proxy");
+        return Some(text.map_err(|faults| faults.into_iter().map(located).collect()));
     }
-    // The deploy mode is the only setting of the configuration file that affects what is patched.
+    // Only the deploy mode and this flag of the configuration file affect what is patched.
+    let disabled = if config.envoy_proxy_patch { json!([]) } else { json!([RuntimeFlag::EnvoyProxyPatch]) };
     let mode = if config.gateway_namespace_mode { "GatewayNamespace" } else { "ControllerNamespace" };
-    let file = json!({"provider": {"type": "Kubernetes", "kubernetes": {"deploy": {"type": mode}}}});
+    let file = json!({
+        "provider": {"type": "Kubernetes", "kubernetes": {"deploy": {"type": mode}}},
+        "runtimeFlags": {"disabled": disabled},
+    });
     let settings = Settings {
         file: read(&file).unwrap_or_default(),
         controller_namespace: config.controller_namespace.clone(),
@@ -34,5 +48,13 @@ pub fn faults(infra: &Infra, config: &Config) -> Vec<Diagnostic> {
         shutdown_manager_image: SHUTDOWN_MANAGER_IMAGE.to_owned(),
         ca_certificate: None,
     };
-    render(infra, &settings).err().unwrap_or_default()
+    Some(render(infra, &settings).map(|objects| objects.iter().find_map(bootstrap_of).unwrap_or_default().to_owned()))
+}
+
+/// The value of `--config-yaml` in a workload's pods.
+fn bootstrap_of(workload: &InfraObject) -> Option<&str> {
+    let containers = workload.content.pointer("/spec/template/spec/containers")?.as_array()?;
+    let envoy = containers.iter().find(|it| it.get("name").is_some_and(|name| name == "envoy"))?;
+    let arguments = envoy.get("args")?.as_array()?.iter().filter_map(Value::as_str);
+    arguments.skip_while(|argument| *argument != "--config-yaml").nth(1)
 }

@@ -3,6 +3,7 @@
 pub mod bootstrap;
 pub mod faults;
 mod fleet;
+mod isolation;
 pub mod object;
 mod objects;
 mod patch;

@@ -4,6 +4,7 @@ use crate::api::envoy_proxy::kubernetes_infra::KubernetesPatchSpec;
 use crate::api::envoy_proxy::provider::EnvoyProxyKubernetesProvider;
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::infra::fleet::{Fleet, INVALID};
+use crate::infra::isolation;
 use crate::infra::object::{InfraKind, InfraObject};
 use crate::infra::objects::autoscaler::autoscaler;
 use crate::infra::objects::config_map::config_map;
@@ -34,6 +35,7 @@ pub fn render(infra: &Infra, settings: &Settings) -> Result<Vec<InfraObject>, Ve
             Err(why) => faults.extend(why),
         }
     }
+    faults.extend(isolation::faults(&fleet, &objects));
     if faults.is_empty() { Ok(objects) } else { Err(faults) }
 }
 

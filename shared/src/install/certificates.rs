@@ -9,7 +9,7 @@ use super::{agent, labels};
 
 /// The name of the Job, its account and its roles.
 pub(super) fn name(options: &Options) -> String {
-    format!("{}-certgen", labels::full_name(&options.instance))
+    labels::full_name(&options.instance) + crate::names::CERTGEN_SUFFIX
 }
 
 /// The Job. It leaves existing certificates and keys unchanged.

@@ -22,27 +22,18 @@ pub use labels::{INSTANCE, MANAGED_BY, MANAGER, VERSION};
 pub use object::{InstallKind, InstallObject, Step};
 pub use options::Options;
 
-/// The name of Envoy Gateway's Deployment, Service, ServiceAccount and Secret, and so of ours.
-pub const NAME: &str = "envoy-gateway";
+pub use crate::names::{AUTHORITY_CONFIG_MAP, CONFIG_MAP, CONTROL_PLANE as NAME, REFUSED_CONFIG_MAP};
+use crate::names::{OIDC_HMAC_SECRET, PROXY_SECRET, RATE_LIMIT_SECRET};
 
-/// The ConfigMap with the configuration file.
-pub const CONFIG_MAP: &str = "envoy-gateway-config";
-
-/// The key of the configuration file in it.
+/// The key of the configuration file in [`CONFIG_MAP`].
 pub const CONFIG_KEY: &str = "envoy-gateway.yaml";
 
-/// The ConfigMap in which certgen publishes the CA certificate that clients verify the agent with.
-pub const AUTHORITY_CONFIG_MAP: &str = "envoy-gateway-ca";
-
-/// Its key.
+/// The key of the CA certificate in [`AUTHORITY_CONFIG_MAP`].
 pub const AUTHORITY_KEY: &str = "ca.crt";
-
-/// The ConfigMap in which agents share which objects the proxies rejected.
-pub const REFUSED_CONFIG_MAP: &str = "envoy-gateway-refused";
 
 /// The Secrets certgen makes: those of the control plane, the proxies, the rate limit service, and the key of OIDC
 /// cookies.
-pub const SECRETS: [&str; 4] = ["envoy-gateway", "envoy", "envoy-rate-limit", "envoy-oidc-hmac"];
+pub const SECRETS: [&str; 4] = [NAME, PROXY_SECRET, RATE_LIMIT_SECRET, OIDC_HMAC_SECRET];
 
 /// All objects of an installation, in the order they are applied.
 pub fn render(options: &Options) -> Vec<InstallObject> {

@@ -65,11 +65,12 @@ fn walk(value: &mut Value, place: Place<'_>, placeholders: &mut Placeholders) {
             *text = treated(text, treatment, placeholders);
         }
         // A credential may be written without quotes.
-        Value::Number(number) if place.fixed == Some(Treatment::Redacted) || treatment() == Treatment::HeaderValue => {
-            if !is_harmless(&number.to_string()) {
-                placeholders.of(&number.to_string());
-                *value = 0.into();
-            }
+        Value::Number(number)
+            if (place.fixed == Some(Treatment::Redacted) || treatment() == Treatment::HeaderValue)
+                && !is_harmless(&number.to_string()) =>
+        {
+            placeholders.of(&number.to_string());
+            *value = 0.into();
         }
         _ => {}
     }

@@ -12,6 +12,7 @@ mod json;
 mod kinds;
 mod lines;
 mod salvage;
+mod source;
 mod typed;
 
 use std::sync::Arc;
@@ -29,18 +30,21 @@ use crate::api::envoy_gateway::extension::GroupVersionKind;
 use crate::api::kinds::ObjectKind;
 use crate::api::kubernetes::metadata::{Object as _, Refusal};
 use crate::api::kubernetes::secret::Secret;
+use crate::api::unknown_fields;
 use crate::api::written::Written;
 use crate::reading::read;
 use crate::schema::{Admitted, Definition, FieldError, IGNORED, Suggestion};
+use crate::yaml::Budget;
 use kinds::Reading;
 use lines::Lines;
+use source::Source;
 use typed::{Mistake, message_of};
 
 /// The message for an unknown field.
 const UNKNOWN_FIELD: &str = "unknown field, it is ignored; check its spelling and place";
 
-/// The message for an unknown field in an object that is kept as written, where no field may be ignored.
-const UNKNOWN_TO_WRITTEN: &str = "unknown field, what it asks for can't be done; check its spelling and place";
+/// The message for an unknown field that makes its object fail closed.
+const UNKNOWN_AND_CLOSING: &str = "unknown field, what it asks for can't be done; check its spelling and place";
 
 /// The consequence of an invalid policy for its targets.
 const STAYS_CLOSED: &str = "until it is corrected, what the object may protect stays closed";
@@ -140,12 +144,19 @@ pub fn text(bytes: &[u8]) -> Result<&str, (usize, String)> {
 /// Reads a hand-written manifest: YAML or JSON, one document or many, with lists flattened. `source` names the file in
 /// messages.
 pub fn applied(source: &str, text: &str) -> Decoded {
-    manifest(source, text, Form::Applied)
+    manifest(source, text, Form::Applied, &mut Budget::of_files())
 }
 
 /// Reads a manifest as it is, such as one that was read back from a cluster; otherwise like [`applied`].
 pub fn manifests(source: &str, text: &str) -> Decoded {
-    manifest(source, text, Form::Stored)
+    manifest(source, text, Form::Stored, &mut Budget::of_files())
+}
+
+/// Reads several files, each given by name and text, like [`manifests`] or else like [`applied`]. The limit on what
+/// aliases expand to applies to all of them together.
+pub fn files<'f>(files: impl Iterator<Item = (&'f str, &'f str)>, as_stored: bool) -> Vec<Decoded> {
+    let (form, mut budget) = (if as_stored { Form::Stored } else { Form::Applied }, Budget::of_files());
+    files.map(|(source, text)| manifest(source, text, form, &mut budget)).collect()
 }
 
 /// Where the objects come from.
@@ -157,10 +168,13 @@ enum Form {
     Stored,
 }
 
-fn manifest(source: &str, text: &str, form: Form) -> Decoded {
+fn manifest(source: &str, text: &str, form: Form, budget: &mut Budget) -> Decoded {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut reading = ReadingFile { source: Source { file: source }, form, decoded: Decoded::default() };
-    let documents = documents(text);
+    let documents = match reading.source.documents(text, budget) {
+        Ok(documents) => documents,
+        Err(finding) => return Decoded { errors: vec![finding], ..Decoded::default() },
+    };
     if documents.is_empty() {
         let message = "the file holds no objects".to_owned();
         reading.decoded.warnings.push(reading.source.finding(1, 0, None, "", message));
@@ -188,7 +202,7 @@ fn manifest(source: &str, text: &str, form: Form) -> Decoded {
 /// What is wrong with it, with its line.
 pub fn plain<T: DeserializeOwned>(source: &str, text: &str) -> Result<T, Finding> {
     let source = Source { file: source };
-    let documents = documents(text);
+    let documents = source.documents(text, &mut Budget::of_files())?;
     if let Some(second) = documents.get(1) {
         let message = "the file holds one document, remove this one".to_owned();
         return Err(source.finding(second.line, second.index, None, "", message));
@@ -207,77 +221,6 @@ pub fn plain<T: DeserializeOwned>(source: &str, text: &str) -> Result<T, Finding
 /// The message for YAML that can't be represented in JSON, such as a list used as a key.
 fn not_json(error: &serde_json::Error) -> String {
     format!("can't be written as JSON: {error}")
-}
-
-/// Looks for a common cause of a YAML syntax error on the line where it was detected and the line before.
-fn mishap(text: &str, noticed: usize) -> Option<(usize, &'static str)> {
-    let lines = text.lines().zip(1..).skip(noticed.saturating_sub(2)).take(2);
-    let found = lines.filter_map(|(line, number)| {
-        let words = if line.trim_start_matches(' ').starts_with('\t') {
-            "the line is indented by a tab; use spaces"
-        } else if line.contains('\u{a0}') {
-            "there is a non-breaking space in the line, as in text from a web page; type a plain one"
-        } else if line.trim_start().starts_with("```") {
-            "``` belongs to Markdown; remove the line"
-        } else {
-            return None;
-        };
-        Some((number, words))
-    });
-    found.last()
-}
-
-/// The line number in a YAML parser message, such as `a simple key at line 10 column 3`.
-fn line_in(words: &str) -> Option<usize> {
-    let (_, behind) = words.split_once(" at line ")?;
-    behind.split(' ').next()?.parse().ok()
-}
-
-/// The file that findings refer to.
-#[derive(Clone, Copy)]
-struct Source<'a> {
-    file: &'a str,
-}
-
-impl Source<'_> {
-    fn finding(self, line: usize, document: usize, object: Option<String>, path: &str, message: String) -> Finding {
-        Finding { file: self.file.to_owned(), line, document, object, path: path.to_owned(), message, instead: None }
-    }
-
-    /// Parses one document.
-    fn parse(self, document: &Document<'_>) -> Result<Value, Finding> {
-        // JSON is almost a subset of YAML; the JSON parser handles the exceptions, such as tabs.
-        if document.text.trim_start().starts_with(['{', '['])
-            && let Ok(value) = serde_json::from_str(document.text)
-        {
-            return Ok(value);
-        }
-        let parsed = serde_yaml::from_str::<Value>(document.text).and_then(|mut value| {
-            value.apply_merge()?;
-            Ok(value)
-        });
-        parsed.map_err(|error| {
-            let text = error.to_string();
-            let noticed = error.location().map_or(1, |location| location.line().max(1));
-            let told = |line: usize, words: &str| {
-                let line = document.line + line - 1;
-                self.finding(line, document.index, None, "", format!("not YAML: {words}"))
-            };
-            if let Some((line, words)) = mishap(document.text, noticed) {
-                return told(line, words);
-            }
-            // The mistake is where the scanned token began; the parser only detects it later.
-            let (words, begun) = match text.split_once(", while scanning ") {
-                Some((_, alias)) if alias.starts_with("an alias") => ("a text that begins with * needs quotes", None),
-                Some((words, rest)) => (words, line_in(rest)),
-                None => (text.as_str(), None),
-            };
-            // The parser counts lines from the start of the document, so drop its position: the finding has the file's
-            // line.
-            let words = words.split_once(" at line ").map_or(words, |(words, _)| words);
-            told(begun.unwrap_or(noticed), words)
-        })
-    }
 }
 
 /// A file being read.
@@ -391,11 +334,14 @@ impl ReadingFile<'_> {
             let object = self.applied(&mut place, identity.as_ref(), &definition, known, object);
             return self.keep(&mut place, identity, object, Vec::new());
         }
-        let typed = kinds::read(known, object);
+        let mut typed = kinds::read(known, object);
+        typed.result = typed.result.map(|object| object.with_unknown_fields(typed.unread));
         let is_written = matches!(typed.result, Ok(AnyObject::Written(_)));
-        let unknown = if is_written { UNKNOWN_TO_WRITTEN } else { UNKNOWN_FIELD };
         let mut refused = Vec::new();
         for path in &typed.unknown {
+            let closes =
+                typed.result.as_ref().is_ok_and(|it| it.metadata().unknown_fields.closing().any(|it| it == path));
+            let unknown = if is_written || closes { UNKNOWN_AND_CLOSING } else { UNKNOWN_FIELD };
             let finding = self.finding(&mut place, identity.clone(), path, unknown.to_owned());
             refused.extend(is_written.then(|| finding.clone()));
             self.decoded.warnings.push(finding);
@@ -427,7 +373,12 @@ impl ReadingFile<'_> {
         kind: ObjectKind,
         mut object: serde_json::Value,
     ) -> Option<AnyObject> {
-        let Admitted { unknown, faults } = definition.admit(&mut object);
+        let Admitted { mut unknown, faults } = definition.admit(&mut object);
+        let mut restricting = Vec::new();
+        for field in unknown.iter_mut().filter(|field| unknown_fields::is_restricting(&field.path)) {
+            restricting.push(field.path.clone());
+            (field.message, field.instead) = (unknown_fields::message("the routes it covers return 500"), None);
+        }
         let refused = !faults.is_empty();
         let mut told = |FieldError { path, message, instead }| {
             let finding = self.finding(place, identity.cloned(), &path, message);
@@ -441,7 +392,7 @@ impl ReadingFile<'_> {
             return None;
         }
         match json::object(kind, &object) {
-            Ok(object) => Some(object),
+            Ok(object) => Some(object.with_unknown_fields(restricting)),
             Err(Fault { path, message }) => {
                 self.error(place, identity.cloned(), &path, message);
                 None

@@ -136,14 +136,25 @@ for _, name in ipairs({ "find", "match", "gmatch", "gsub" }) do
   end
 end
 
+-- Repeating the empty string needs no memory, so the memory limit doesn't stop it.
+local rep = string.rep
+string.rep = function(piece, count, separator)
+  if piece == "" and (separator or "") == "" then return "" end
+  return rep(piece, count, separator)
+end
+
 -- Once a script has run too long, nothing it catches makes it go on.
 local function caught(...)
   still_running()
   return ...
 end
-for _, name in ipairs({ "pcall", "xpcall" }) do
-  local try = _G[name]
-  _G[name] = function(...) return caught(try(...)) end
+local try = pcall
+pcall = function(...) return caught(try(...)) end
+-- Lua's own xpcall runs its handler without hooks, so nothing would stop a loop there.
+xpcall = function(call, handler, ...)
+  local results = table.pack(pcall(call, ...))
+  if results[1] then return table.unpack(results, 1, results.n) end
+  return false, (select(2, pcall(handler, results[2])))
 end
 
 print = function() end

@@ -110,7 +110,9 @@ fn steps_of(length: usize, pattern: &[u8]) -> f64 {
     let length = f64::from(u32::try_from(length).unwrap_or(u32::MAX)) + 1.0;
     let repetitions = pattern.iter().filter(|byte| matches!(byte, b'*' | b'+' | b'-' | b'?')).count();
     let repetitions = u32::try_from(repetitions).unwrap_or(u32::MAX).min(64);
-    (1..=repetitions).map(f64::from).fold(length, |ways, nth| ways * (length + nth) / nth)
+    // Each attempt compares up to the whole pattern. Short patterns count as one step.
+    let each = f64::from(u32::try_from(pattern.len() / 64 + 1).unwrap_or(u32::MAX));
+    (1..=repetitions).map(f64::from).fold(length * each, |ways, nth| ways * (length + nth) / nth)
 }
 
 #[cfg(test)]
@@ -156,6 +158,13 @@ mod tests {
             ("os.execute('ls')", "execute"),
             ("while true do end", "too long"),
             ("while true do pcall(function() while true do end end) end", "too long"),
+            ("local function spin() while true do end end xpcall(spin, spin)", "too long"),
+            ("while true do string.rep('', 2^31 - 1) end", "too long"),
+            ("string.find(('a'):rep(4e6), ('a'):rep(2e6) .. 'b')", "too long"),
+            ("getfenv(0).io.open('/etc/passwd')", "getfenv"),
+            ("setfenv(1, {})", "setfenv"),
+            ("newproxy(true)", "newproxy"),
+            ("module('a')", "module"),
             ("local t = 'x' while true do t = t .. t end", "memory"),
             ("string.find(string.rep('a', 2000), string.rep('.-', 12) .. 'b')", "too long"),
         ] {

@@ -9,6 +9,7 @@ pub mod cel;
 pub mod formatter_commands;
 pub mod htpasswd;
 pub mod json_web_keys;
+pub mod local_address;
 pub mod lua_script;
 mod re2;
 pub mod regular_expression;

@@ -77,10 +77,9 @@ pub fn quoted(text: &str) -> String {
 }
 
 /// An expression that matches `path` with any query and, as a prefix, with further segments: /a is a prefix of /a/b but
-/// not of /ab. Over HTTP/2 a query may contain invalid UTF-8, which `.` doesn't match; a `strict` expression matches
-/// that too.
-pub fn of_path(path: &str, is_prefix: bool, strict: bool) -> String {
-    let rest = if strict { r"\C*" } else { ".*" };
+/// not of /ab. Over HTTP/2 a query may contain invalid UTF-8, which `\C` matches and `.` doesn't.
+pub fn of_path(path: &str, is_prefix: bool) -> String {
+    let rest = r"\C*";
     let (path, below) =
         if is_prefix { (path.strip_suffix('/').unwrap_or(path), format!("/{rest}|")) } else { (path, String::new()) };
     format!(r"^{}({below}\?{rest}|#{rest}|;{rest}|$)", quoted(path))

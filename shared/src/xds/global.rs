@@ -26,7 +26,7 @@ pub(super) fn add_global(ir: &Xds, options: &Options, resources: &mut Resources,
         access_log: ir.access_log.as_ref(),
         metrics: ir.metrics.as_ref(),
         health_check_log: ir.health_check_log.as_ref(),
-        strict: options.strict,
+        dynamic_resolver_protection: options.dynamic_resolver_protection,
     };
     if let Some(source) = &ir.ready_listener {
         match ready_listener(source, options) {

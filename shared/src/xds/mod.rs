@@ -25,5 +25,5 @@ pub use options::Options;
 pub use problem::Problem;
 pub(crate) use route::misdirected::is_misdirected_host;
 pub use table::cache::Cache;
-pub use tied_routes::plain_name;
+pub use tied_routes::{plain_name, with_plain_names};
 pub use translate::{Draft, Translated, translate};

@@ -21,10 +21,8 @@ pub struct Options {
     pub shares_host: bool,
     /// Where proxies get Wasm modules in plain text ([`Config::module_server`]).
     pub module_server: Option<SocketAddr>,
-    /// Whether route configurations are tied to the filters of their listener ([`super::tied_routes`]).
-    pub ties_routes: bool,
-    /// Whether to fix Envoy Gateway's bugs, such as clients being able to spoof their geolocation ([`Config::strict`]).
-    pub strict: bool,
+    /// Whether dynamic resolvers filter out loopback and cloud metadata addresses.
+    pub dynamic_resolver_protection: bool,
     /// The extension servers whose hooks are called, in order.
     pub extension_servers: Arc<[ExtensionServer]>,
 }
@@ -44,8 +42,7 @@ impl From<&Config> for Options {
             rate_limit_service: config.rate_limit_service.unwrap_or_default(),
             shares_host: config.running_on_host,
             module_server: config.module_server,
-            ties_routes: config.serving,
-            strict: config.strict,
+            dynamic_resolver_protection: config.dynamic_resolver_protection,
             extension_servers: Arc::clone(&config.extension_servers),
         }
     }

@@ -13,8 +13,8 @@ use prost::Message as _;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::message::encode::{encode, pack};
-use super::message::pb::hcm::HttpConnectionManager;
 use super::message::pb::hcm::http_connection_manager::RouteSpecifier;
+use super::message::pb::hcm::{HttpConnectionManager, HttpFilter};
 use super::message::pb::listener::filter::ConfigType;
 use super::message::pb::listener::{Filter, Listener};
 use super::table::{Resource, ResourceType, Table};
@@ -29,25 +29,45 @@ pub fn plain_name(name: &str) -> &str {
 
 /// Adds the filter hash to the names of the route configurations in `table`, and to the listeners' references to them.
 pub(super) fn tie(table: &mut Table) {
-    let mut marked: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    rename(table, |name, filters| {
+        let mut hash = Xxh3::new();
+        filters.iter().for_each(|filter| hash.update(&encode(filter)));
+        format!("{name}{BEFORE_MARK}{:08x}", hash.digest() >> 32)
+    });
+}
+
+/// `table` for display, with the route configuration names that EnvoyPatchPolicies and extension servers see.
+pub fn with_plain_names(table: &Table) -> Table {
+    let mut table = table.clone();
+    rename(&mut table, |name, _| plain_name(name).to_owned());
+    table
+}
+
+/// The new name of a route configuration, from its current name and the filters of a connection manager that uses it.
+type NewName = fn(&str, &[HttpFilter]) -> String;
+
+/// Renames the route configurations in `table`, and the listeners' references to them.
+fn rename(table: &mut Table, new_name: NewName) {
+    let mut renamed: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     let listeners: Vec<Arc<Resource>> = table.of(ResourceType::Listener).iter().cloned().collect();
     for resource in listeners {
         let Ok(mut listener) = Listener::decode(resource.body.as_ref()) else { continue };
         let chains = listener.filter_chains.iter_mut().chain(&mut listener.default_filter_chain);
-        let names = chains.flat_map(|chain| &mut chain.filters).filter_map(mark).collect::<Vec<_>>();
+        let filters = chains.flat_map(|chain| &mut chain.filters);
+        let names = filters.filter_map(|filter| rename_reference(filter, new_name)).collect::<Vec<_>>();
         if names.is_empty() {
             continue;
         }
-        for (plain, name) in names {
-            marked.entry(plain).or_default().insert(name);
+        for (old, new) in names {
+            renamed.entry(old).or_default().insert(new);
         }
         let resource = Resource::new(Arc::clone(&resource.name), encode(&listener));
         table.of_mut(ResourceType::Listener).insert(Arc::new(resource));
     }
     let configurations = table.of_mut(ResourceType::Route);
-    for (plain, names) in marked {
-        let Some(configuration) = configurations.get(&plain).cloned() else { continue };
-        configurations.remove(&plain);
+    for (old, names) in renamed {
+        let Some(configuration) = configurations.get(&old).cloned() else { continue };
+        configurations.remove(&old);
         for name in names {
             // The body is shared and keeps the plain name. The sender appends the hashed name, and in protobuf the last
             // value wins.
@@ -56,19 +76,17 @@ pub(super) fn tie(table: &mut Table) {
     }
 }
 
-/// Adds the filter hash to a connection manager's route configuration name, and returns the plain and hashed names;
-/// `None` for other filters.
-fn mark(filter: &mut Filter) -> Option<(String, String)> {
+/// Renames the route configuration that a connection manager refers to, and returns the old and new names; `None` for
+/// other filters.
+fn rename_reference(filter: &mut Filter, new_name: NewName) -> Option<(String, String)> {
     let Some(ConfigType::TypedConfig(config)) = &mut filter.config_type else { return None };
     if !config.type_url.ends_with(".HttpConnectionManager") {
         return None;
     }
     let mut manager = HttpConnectionManager::decode(config.value.as_slice()).ok()?;
-    let mut hash = Xxh3::new();
-    manager.http_filters.iter().for_each(|filter| hash.update(&encode(filter)));
     let Some(RouteSpecifier::Rds(rds)) = &mut manager.route_specifier else { return None };
-    let name = format!("{}{BEFORE_MARK}{:08x}", rds.route_config_name, hash.digest() >> 32);
-    let plain = std::mem::replace(&mut rds.route_config_name, name.clone());
+    let new = new_name(&rds.route_config_name, &manager.http_filters);
+    let old = std::mem::replace(&mut rds.route_config_name, new.clone());
     *config = pack(&manager);
-    Some((plain, name))
+    Some((old, new))
 }

@@ -88,9 +88,7 @@ impl Draft {
         let (mut table, mut patched) = (table.clone(), Vec::new());
         let patch = |table: &mut Table| patched = patches::apply(&ir.envoy_patch_policies, table);
         let mut heard = extension_hooks::apply(ir, options, answers, judged, &mut table, patch);
-        if options.ties_routes {
-            tie(&mut table);
-        }
+        tie(&mut table);
         let problems = problems.iter().cloned().chain(std::mem::take(&mut heard.problems)).collect();
         Translated { table, problems, patched, heard }
     }
@@ -219,10 +217,7 @@ fn update_listeners(
                 changes.removed.extend(slot.fragment.contributions);
             }
         }
-        let misdirected = match port {
-            Some(port) if options.strict => names_of_others(listener, &port.http),
-            _ => Vec::new(),
-        };
+        let misdirected = port.map(|port| names_of_others(listener, &port.http)).unwrap_or_default();
         let same_misdirected = known.as_ref().is_some_and(|state| state.misdirected == misdirected);
         let own = match &mut known {
             Some(state) if same_header => std::mem::take(&mut state.own),
@@ -242,7 +237,7 @@ fn update_listeners(
             health_check_log: ir.health_check_log.as_ref(),
             shared: &cache.shared_names,
             location_headers: &location_headers,
-            strict: options.strict,
+            dynamic_resolver_protection: options.dynamic_resolver_protection,
         };
         let routes = update(&mut slots, &before, &listener.routes, &context);
         if routes.problems || !keeps_fragments {

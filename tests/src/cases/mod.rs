@@ -57,9 +57,6 @@ impl Case {
             let decoded = decode::config("config.yaml", &text).map_err(|faults| anyhow!("{faults:?}"))?;
             config = Config::new(&decoded.config);
         }
-        // As an agent translates for proxies that run.
-        config.serving = true;
-        config.strict = true;
         let externals = beside("externals.yaml")?.map(|text| Externals::read(&text)).transpose();
         Ok(Self {
             name: folder.file_name().unwrap_or_default().to_string_lossy().into_owned(),

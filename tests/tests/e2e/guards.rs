@@ -1,28 +1,24 @@
 //! SecurityPolicies with real requests: for each way to know a client, who is refused and who is let in.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use axum::Router;
-use axum::routing::{get as answer, post};
 use gateway_tests::certificates::{Authority, config_map, in_front_of};
-use gateway_tests::client::{Answer, Ask, get};
+use gateway_tests::client::{Ask, get};
 use gateway_tests::envoy::{self, Envoy};
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::oidc::{ANN, KEYS, cookies, provider};
 use gateway_tests::wait;
 use gateway_tests::wait::PATIENCE;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 
 use crate::{Serving, policy, with_policy};
 
-/// The key of the tokens below, as a set of keys.
-const KEYS: &str =
-    r#"{"keys": [{"kty": "oct", "alg": "HS256", "kid": "k", "k": "YSBrZXkgb2YgdGhpcnR5LXR3byBvY3RldHMsIGhlcmU"}]}"#;
-/// Ann is of the team `shop`, and may read and write.
-const ANN: &str = "eyJhbGciOiJIUzI1NiIsImtpZCI6ImsiLCJ0eXAiOiJKV1QifQ.eyJpc3MiOiJodHRwczovL2lzc3Vlci5leGFtcGxlLmNvbSIsInN1YiI6ImFubiIsInRlYW0iOiJzaG9wIiwic2NvcGUiOiJyZWFkIHdyaXRlIn0.cK-GTO2n24lJG5DcabqWdl5Gcnn-hGa6drjUZbz1BHk";
+const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+
 /// Bob is of another team.
 const BOB: &str = "eyJhbGciOiJIUzI1NiIsImtpZCI6ImsiLCJ0eXAiOiJKV1QifQ.eyJpc3MiOiJodHRwczovL2lzc3Vlci5leGFtcGxlLmNvbSIsInN1YiI6ImJvYiIsInRlYW0iOiJvdGhlciJ9.tDw8SY3G-YxehhU08AUzWtbJfEQ8R7pEVe0XZ_k98sA";
 
@@ -198,36 +194,6 @@ stringData: {.htpasswd: 'ann:secret'}
     assert_eq!(serving.rejections(), Vec::<String>::new());
 }
 
-/// An OpenID Connect provider on loopback: everybody who comes back from it is Ann, for two seconds. Returns its port, and how often it
-/// gave new tokens for old ones.
-async fn provider() -> (u16, Arc<AtomicUsize>) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
-    let port = listener.local_addr().expect("a bound socket has an address").port();
-    let at = |path: &str| format!("http://127.0.0.1:{port}{path}");
-    let endpoints = format!(
-        r#"{{"issuer": "{}", "authorization_endpoint": "{}", "token_endpoint": "{}"}}"#,
-        at(""),
-        at("/auth"),
-        at("/token")
-    );
-    let tokens = format!(
-        r#"{{"access_token": "{ANN}", "id_token": "{ANN}", "refresh_token": "again", "token_type": "Bearer", "expires_in": 2}}"#
-    );
-    let refreshed = Arc::new(AtomicUsize::new(0));
-    let counted = Arc::clone(&refreshed);
-    let token = async move |form: String| {
-        let is_refresh = form.contains("grant_type=refresh_token") && form.contains("refresh_token=again");
-        counted.fetch_add(usize::from(is_refresh), Ordering::SeqCst);
-        tokens.clone()
-    };
-    let app = Router::new()
-        .route("/.well-known/openid-configuration", answer(move || std::future::ready(endpoints.clone())))
-        .route("/token", post(token))
-        .route("/keys", answer(|| std::future::ready(KEYS)));
-    tokio::spawn(async move { axum::serve(listener, app).await });
-    (port, refreshed)
-}
-
 /// The secret of the client, and the key that signs cookies.
 const LOGIN_SECRETS: &str = "
 apiVersion: v1
@@ -241,15 +207,9 @@ metadata: {name: envoy-oidc-hmac, namespace: envoy-gateway-system}
 stringData: {hmac-secret: a key of thirty-two octets, here}
 ";
 
-/// The cookies of an answer, as a browser sends them back.
-fn cookies(answer: &Answer) -> String {
-    let set = answer.headers.iter().filter(|(name, _)| name == "set-cookie");
-    set.filter_map(|(_, cookie)| cookie.split(';').next()).collect::<Vec<_>>().join("; ")
-}
-
 #[tokio::test]
 async fn people_log_in_at_a_provider_that_is_asked_where_its_endpoints_are() {
-    let (provider, refreshed) = provider().await;
+    let (provider, refreshed) = provider(LOOPBACK).await;
     let documents = [
         LOGIN_SECRETS.to_owned(),
         service("shop", "login", &[("127.0.0.1", provider)]),
@@ -526,7 +486,7 @@ async fn guards_send_people_elsewhere_beside_answers_that_are_replaced() {
 async fn keys_behind_tls_count_where_their_authority_is_named() {
     let (ours, theirs) = (Authority::new(), Authority::new());
     let server = ours.certificate("login.example.com").server_config(None);
-    let (address, accepting) = in_front_of(provider().await.0, server).await;
+    let (address, accepting) = in_front_of(provider(LOOPBACK).await.0, server).await;
     let _accepting = tokio::spawn(accepting);
     let documents = [("ours", &ours), ("theirs", &theirs)].map(|(name, authority)| {
         let keys = format!("{{uri: 'https://login.example.com/keys', backendRefs: [{{name: {name}, port: 80}}]}}");
@@ -564,7 +524,7 @@ spec: {credentialInjection: {overwrite: true, credential: {valueRef: {name: ours
 
 #[tokio::test]
 async fn a_login_at_one_provider_is_none_at_another() {
-    let (provider, _) = provider().await;
+    let (provider, _) = provider(LOOPBACK).await;
     let own = login_at(&format!("http://127.0.0.1:{provider}")) + "\n    cookieDomain: other.example.com";
     let (own, other) = (guarded("own", &own), guarded("other", &login_at("http://127.0.0.1:1")));
     let Some(serving) = Serving::start(&[LOGIN_SECRETS, &own, &other]).await else { return };
@@ -583,7 +543,7 @@ async fn fifty_proxies_in_a_row_get_the_cluster_of_keys_before_the_listener_that
     let Some(program) = envoy::binary() else { return };
     let keys = "{uri: 'http://login.shop/keys', backendRefs: [{name: login, port: 80}]}";
     let guard = guarded("token", &format!("  jwt: {{providers: [{{name: issuer, remoteJWKS: {keys}}}]}}"));
-    let login = service("shop", "login", &[("127.0.0.1", provider().await.0)]);
+    let login = service("shop", "login", &[("127.0.0.1", provider(LOOPBACK).await.0)]);
     let Some(mut serving) = Serving::start(&[&guard, &login]).await else { return };
     let ask = bearer("token.example.com/", ANN);
     for _ in 0..50 {

@@ -46,12 +46,6 @@ const REMARKS: &[(&str, &str, State, &str)] = &[
     ),
     ("BackendTrafficPolicy", "responseOverride.response.header.remove", State::No, "is refused, as in Envoy Gateway"),
     ("ClientTrafficPolicy", "connection.socketBufferLimit", State::No, "has no effect, as in Envoy Gateway"),
-    (
-        "ClientTrafficPolicy",
-        "http1.http10.useDefaultHost",
-        State::Differs,
-        "is `Invalid` on a listener without a hostname, where Envoy Gateway takes that of the only route",
-    ),
     ("EnvoyExtensionPolicy", "extProc.backendRef", State::No, "is refused, as in Envoy Gateway: use `backendRefs`"),
     (
         "EnvoyPatchPolicy",

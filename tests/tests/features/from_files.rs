@@ -1,26 +1,15 @@
 //! What files stand for: what a cluster would store and refuse, the time certificates are judged by, and the configuration
 //! among them.
 
-use std::ffi::OsString;
-
 use gateway_shared::xds::table::ResourceType::{Cluster, Endpoints};
 use gateway_tests::agent::Agent;
 use gateway_tests::certificates::{Authority, secret};
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use kubectl_gateway::exit::Exit;
-use kubectl_gateway::render::style::Environment;
 use serde_json::Value;
 
+use crate::offline::told;
 use crate::oidc_issuer::{SECRETS, login};
-
-/// What the plugin says to these words about these manifests, on both of its streams.
-fn told(words: &[&str], manifests: &str) -> (Exit, String) {
-    let words = ["kubectl-gateway"].iter().chain(words).chain(&["-f", "-"]).map(OsString::from).collect();
-    let (mut out, mut err) = (Vec::new(), Vec::new());
-    let exit = kubectl_gateway::run(words, &Environment::default(), &mut manifests.as_bytes(), &mut out, &mut err);
-    out.append(&mut err);
-    (exit, String::from_utf8_lossy(&out).into_owned())
-}
 
 fn behind_certificate(certificate: &str) -> String {
     let listener = "  - {name: https, protocol: HTTPS, port: 8443, tls: {certificateRefs: [{name: shop}]}}";

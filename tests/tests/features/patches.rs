@@ -44,3 +44,13 @@ async fn to_a_missing_path_by_both_kinds_of_path_and_before_its_resource() {
     let after = agent.client("infra/edge").until(later, |received| received.get(Cluster, later).is_some()).await;
     assert_eq!(after.get(Cluster, later).unwrap()["altStatName"], "patched");
 }
+
+#[tokio::test]
+async fn a_target_of_another_kind_is_invalid() {
+    for kind in ["MyGateway", "HTTPRoute"] {
+        let policy = patch("odd", "now", "op: add, path: /alt_stat_name, value: patched");
+        let agent = Agent::start(&[GATEWAY, &policy.replace("kind: Gateway,", &format!("kind: {kind},"))]).await;
+        let invalid = "ancestors: [{conditions: [{type: Accepted, status: 'False', reason: Invalid}]}]";
+        agent.expect_status("EnvoyPatchPolicy", "infra/odd", invalid).await;
+    }
+}

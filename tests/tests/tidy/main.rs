@@ -3,6 +3,7 @@
 mod circles;
 mod commands;
 mod judged;
+mod known;
 mod links;
 
 use std::collections::BTreeMap;
@@ -15,9 +16,11 @@ const SHARED: &[(&str, &[&str], &str)] = &[
     ("diagnostic", &["api"], "a fault is a plain value, and names objects by their keys"),
     ("proto", &[], "the agent's gRPC API is generated from its definition alone"),
     ("names", &["api"], "names are made from objects' keys"),
+    ("isolation", &["api", "names", "diagnostic"], "what belongs to the control plane is known by its name"),
     ("crds", &["api"], "definitions are made from the types alone"),
     ("similar", &[], "names are compared, whatever they name"),
     ("reading", &[], "a tree is read as a type, whatever it says"),
+    ("yaml", &[], "a text is measured, whatever it says"),
     ("serde_object", &[], "structs are written alike, whatever they are about"),
     ("schema", &["api", "crds", "similar"], "what a cluster would store depends on the definitions alone"),
     ("extension_server", &["api"], "questions and answers are plain values, whoever makes them"),
@@ -31,13 +34,25 @@ const SHARED: &[(&str, &[&str], &str)] = &[
     ("merge", &["api", "ir", "diagnostic"], "a patch is applied to a document, whatever it's a document of"),
     (
         "resources",
-        &["api", "names", "diagnostic", "schema", "reading", "similar", "extension_server"],
+        &["yaml", "api", "names", "diagnostic", "schema", "reading", "similar", "extension_server"],
         "the input is what was written, not what it means",
     ),
     ("status", &["api", "names", "diagnostic"], "conditions are values; what they say is decided elsewhere"),
     (
         "gatewayapi",
-        &["api", "names", "config", "diagnostic", "values", "ir", "resources", "status", "reading", "merge"],
+        &[
+            "api",
+            "names",
+            "config",
+            "diagnostic",
+            "values",
+            "ir",
+            "resources",
+            "status",
+            "reading",
+            "merge",
+            "isolation",
+        ],
         "translation ends at the IR: it never sees Envoy",
     ),
     (
@@ -47,7 +62,7 @@ const SHARED: &[(&str, &[&str], &str)] = &[
     ),
     (
         "infra",
-        &["ir", "names", "config", "api", "diagnostic", "merge", "xds", "reading"],
+        &["yaml", "ir", "names", "config", "api", "diagnostic", "merge", "xds", "reading", "isolation"],
         "infrastructure is made from the InfraIR alone; of xDS it knows how Envoy's messages are written as JSON",
     ),
     (
@@ -72,10 +87,15 @@ const SHARED: &[(&str, &[&str], &str)] = &[
         ],
         "the pipeline is the one place that joins the layers",
     ),
-    ("redaction", &["api", "gatewayapi", "resources"], "what is secret is known from objects alone"),
+    (
+        "redaction",
+        &["crds", "values", "yaml", "api", "gatewayapi", "resources"],
+        "what is secret is known from objects alone",
+    ),
     (
         "explain",
         &[
+            "yaml",
             "api",
             "names",
             "config",
@@ -97,7 +117,7 @@ const SHARED: &[(&str, &[&str], &str)] = &[
     ),
     (
         "trace",
-        &["api", "ir", "values", "xds", "explain"],
+        &["redaction", "api", "ir", "values", "xds", "explain"],
         "a request is followed through what the pipeline gave, and told in the words of explanations",
     ),
     (

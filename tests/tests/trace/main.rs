@@ -2,6 +2,7 @@
 
 #![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
 
+mod bundle;
 mod commands;
 mod generated;
 mod inspect;
@@ -110,7 +111,7 @@ fn translated(manifests: &str) -> Outcome {
     assert!(decoded.errors.is_empty(), "{:#?}\n{manifests}", decoded.errors);
     let resources = decoded.objects.into_iter().map(|found| found.object).collect();
     // As the agent does that serves them.
-    let config = Config { strict: true, ..Config::default() };
+    let config = Config::default();
     pipeline::run(&resources, &config, &mut pipeline::Cache::default())
 }
 

@@ -50,7 +50,11 @@ pub(super) fn decode(watched: &Watched, mut value: Value) -> Option<Decoded> {
         object.insert("apiVersion".to_owned(), format!("{}/{version}", watched.group).into());
         object.insert("kind".to_owned(), watched.kind.into());
     }
-    Some(Decoded { key, seen, version, secrets, result: decode::object(watched.row, &value) })
+    let result = decode::object(watched.row, &value);
+    for field in result.iter().flat_map(|object| object.metadata().unknown_fields.all()) {
+        tracing::warn!(kind = watched.kind, object = %key, field, "this version doesn't know the field");
+    }
+    Some(Decoded { key, seen, version, secrets, result })
 }
 
 /// Which object this is.

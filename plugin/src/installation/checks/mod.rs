@@ -135,7 +135,7 @@ pub fn document(checks: &[Check], differences: &Differences) -> InstallationChec
         api_version: API_VERSION.to_owned(),
         kind: "InstallationCheck".to_owned(),
         checks: checks.iter().map(checked).collect(),
-        differences: differences.found.iter().map(different).collect(),
+        differences: differences.found.iter().chain(&differences.downgrades).map(different).collect(),
     }
 }
 

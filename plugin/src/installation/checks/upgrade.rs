@@ -49,18 +49,21 @@ pub(super) fn mode(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
 /// What to do about them.
 const ACCEPT: &str = "to go on nevertheless, say --accept-differences";
 
-/// Checks for objects that would fail closed or be partly ignored. They block the installation until the user accepts
-/// that.
+/// Checks for objects that would fail closed or be partly ignored, and for proxies that would be downgraded. They block
+/// the installation until the user accepts that.
 pub(super) fn differences(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
+    let check = |text: String, fix: &str| match plan.accept_differences {
+        true => Check::doubtful(text, "accepted by --accept-differences"),
+        false => Check::bad(text, fix),
+    };
     let mut checks = Vec::new();
     for difference in &facts.differences.found {
         let what = if difference.closes { "would be closed" } else { "would not have its whole effect" };
-        let text = format!("{} {what}: {}", difference.object, difference.words);
-        checks.push(if plan.accept_differences {
-            Check::doubtful(text, "accepted by --accept-differences")
-        } else {
-            Check::bad(text, ACCEPT)
-        });
+        checks.push(check(format!("{} {what}: {}", difference.object, difference.words), ACCEPT));
+    }
+    for difference in &facts.differences.downgrades {
+        let fix = "change the Gateway's EnvoyProxy (container.image sets the image), or pass --accept-differences";
+        checks.push(check(format!("{}: {}", difference.object, difference.words), fix));
     }
     let unlisted = &facts.differences.unlisted;
     if !unlisted.is_empty() {

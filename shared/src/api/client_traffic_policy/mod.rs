@@ -215,8 +215,8 @@ pub struct Http1Settings {
 /// HTTP/1.0 options.
 #[apply(crd_struct!)]
 pub struct Http10Settings {
-    /// Gives requests without a `Host` header the hostname of their listener, which must have one without a wildcard.
-    /// When absent or false, such requests are refused.
+    /// Gives requests without a `Host` header the hostname of their listener or, if that has a wildcard or is absent,
+    /// the only hostname of its routes. When absent or false, such requests are refused.
     pub use_default_host: Option<bool>,
 }
 

@@ -25,11 +25,11 @@ pub const ADMIN_PORT: i64 = 19000;
 /// Port metrics are served on.
 pub const METRICS_PORT: u16 = 19001;
 /// The image of a proxy.
-pub const ENVOY_PROXY_IMAGE: &str = "docker.io/envoyproxy/envoy:distroless-v1.39.0";
+pub const ENVOY_PROXY_IMAGE: &str = "docker.io/envoyproxy/envoy:distroless-v1.39.6";
 /// The image of the shutdown manager.
 pub const SHUTDOWN_MANAGER_IMAGE: &str = "docker.io/envoyproxy/gateway-dev:latest";
 /// The image of the global rate limit service.
-pub const RATE_LIMIT_IMAGE: &str = "docker.io/envoyproxy/ratelimit:17b1956c";
+pub const RATE_LIMIT_IMAGE: &str = "docker.io/envoyproxy/ratelimit:3dfe2f9a";
 
 impl EnvoyGateway {
     /// The configuration with the defaults that Envoy Gateway applies at startup.
@@ -97,7 +97,11 @@ impl EnvoyGateway {
     pub fn runtime_flag(&self, flag: &RuntimeFlag) -> bool {
         let empty = RuntimeFlags::default();
         let RuntimeFlags { enabled, disabled } = self.runtime_flags.as_ref().unwrap_or(&empty);
-        !disabled.contains(flag) && (enabled.contains(flag) || *flag == RuntimeFlag::EndpointSliceIndex)
+        let by_default = matches!(
+            flag,
+            RuntimeFlag::EndpointSliceIndex | RuntimeFlag::EnvoyProxyPatch | RuntimeFlag::DynamicResolverProtection
+        );
+        !disabled.contains(flag) && (enabled.contains(flag) || by_default)
     }
 
     /// The extension servers, from either `extensionManagers` or `extensionManager`.

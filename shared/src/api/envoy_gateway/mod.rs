@@ -141,7 +141,9 @@ pub struct RuntimeFlags {
     /// Flags to turn on: `XDSNameSchemeV2` names listeners by protocol and port; `PerResourceSystemCASecret` generates
     /// a separate secret for each object that trusts the system CAs, as older versions did. Both are off when absent.
     pub enabled: Vec<RuntimeFlag>,
-    /// Flags to turn off; takes precedence over `enabled`. `EndpointSliceIndex` has no effect in this agent.
+    /// Flags to turn off; takes precedence over `enabled`. These are on when absent: `EnvoyProxyPatch` allows the
+    /// `patch` fields of EnvoyProxies; `DynamicResolverProtection` keeps DynamicResolver Backends from loopback and
+    /// cloud metadata addresses; `EndpointSliceIndex` has no effect in this agent.
     pub disabled: Vec<RuntimeFlag>,
 }
 
@@ -151,6 +153,8 @@ string_enum! {
         XdsNameSchemeV2 = "XDSNameSchemeV2",
         EndpointSliceIndex = "EndpointSliceIndex",
         PerResourceSystemCaSecret = "PerResourceSystemCASecret",
+        EnvoyProxyPatch = "EnvoyProxyPatch",
+        DynamicResolverProtection = "DynamicResolverProtection",
     }
 }
 

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::kinds::ObjectKind;
 use crate::api::kubernetes::labels::Labels;
+use crate::api::unknown_fields::UnknownFields;
 
 /// Metadata of an object. `managedFields` is always dropped: it is API server bookkeeping, and most of an object's
 /// size.
@@ -55,6 +56,9 @@ pub struct ObjectMeta {
     /// Why proxies rejected the object. Not part of the Kubernetes object: set while it is in quarantine.
     #[serde(skip)]
     pub refused: Option<Box<Refusal>>,
+    /// The fields of the object's `spec` that this version doesn't know. Not part of the Kubernetes metadata.
+    #[serde(skip)]
+    pub unknown_fields: UnknownFields,
 }
 
 impl schemars::JsonSchema for ObjectMeta {
@@ -238,7 +242,9 @@ pub fn manifest<T: Object + Serialize>(object: &T) -> serde_json::Result<serde_j
     if let serde_json::Value::Object(fields) = serde_json::to_value(object)? {
         map.extend(fields);
     }
-    Ok(serde_json::Value::Object(map))
+    let mut manifest = serde_json::Value::Object(map);
+    object.metadata().unknown_fields.mark(&mut manifest);
+    Ok(manifest)
 }
 
 /// Implements `Object` for a type, linking it to its row in the table of kinds.

@@ -43,6 +43,9 @@ macro_rules! string_enum {
         }
 
         impl $name {
+            /// The spellings of the known values.
+            $vis const NAMES: &[&str] = &[$($text,)+];
+
             /// The spelling in manifests.
             $vis fn as_str(&self) -> &str {
                 match self { $(Self::$variant => $text,)+ Self::Other(text) => text }
@@ -56,7 +59,7 @@ macro_rules! string_enum {
         }
 
         crate::api::schema::string_enum::string_enum!(
-            @serde $name, [$($text),+], |text: &str| Ok::<$name, std::convert::Infallible>($name::from(text))
+            @serde $name, $name::NAMES, |text: &str| Ok::<$name, std::convert::Infallible>($name::from(text))
         );
     };
     (@serde $name:ident, $values:expr, $parse:expr) => {

@@ -118,8 +118,38 @@ fn not_as_asked(facts: &Facts<'_>, context: &GatewayContext) -> Vec<Finding> {
     infra::faults::faults(&fleet.infra, &outcome.config).into_iter().map(found).collect()
 }
 
+/// The finding for a bootstrap that leaves the cookies of the fleet's OIDC routes on AES-CBC.
+fn weak_oidc_cookies(facts: &Facts<'_>, context: &GatewayContext) -> Option<Finding> {
+    let proxy = context.envoy_proxy.as_ref()?;
+    let fleet = facts.outcome.translation.fleets.get(&context.ir_key)?;
+    let mut routes = facts.outcome.translation.xds.get(&context.ir_key)?.http.iter().flat_map(|it| it.routes.iter());
+    routes.find(|route| route.security.as_ref().is_some_and(|security| security.oidc.is_some()))?;
+    let missing = infra::faults::unsafe_oidc_keys(&fleet.infra, &facts.outcome.config);
+    let keys = list(missing.iter().map(|(key, value)| format!("`{key}: {value}`")), "and");
+    let cause = format!(
+        "routes use OIDC, and the bootstrap that the EnvoyProxy results in lacks {keys}, so cookies use AES-CBC (CVE-2026-47775)"
+    );
+    // The defaults for all proxies in the configuration file aren't an object.
+    let written = facts.outcome.resources.envoy_proxies().get(&proxy.key());
+    let finding = if written.is_some_and(|it| it.spec.bootstrap.is_some()) {
+        catalogue::WEAK_OIDC_COOKIES.found(facts.subject("EnvoyProxy", &proxy.key()), cause).at("spec.bootstrap")
+    } else {
+        catalogue::WEAK_OIDC_COOKIES.found(facts.subject("Gateway", &context.gateway.key()), cause)
+    };
+    (!missing.is_empty())
+        .then(|| finding.fix(format!("add {keys} to a `static_layer` of `layered_runtime` in the bootstrap")))
+}
+
 /// The errors and warnings of a listener of `gateway`, except conflicts.
 pub(super) fn unfitness(facts: &Facts<'_>, gateway: &ObjectKey, listener: &ListenerContext) -> Vec<Finding> {
+    let unknown_fields = listener.closing_routes.iter().filter(|closing| closing.by.policy().is_none());
+    unknown_fields
+        .map(|closing| super::written::closed_by(facts, closing))
+        .chain(faults(facts, gateway, listener))
+        .collect()
+}
+
+fn faults(facts: &Facts<'_>, gateway: &ObjectKey, listener: &ListenerContext) -> Vec<Finding> {
     let is_fit = listener.ready && listener.faults.is_empty();
     if is_fit || conflict(facts, gateway, listener).is_some() {
         return Vec::new();
@@ -139,7 +169,10 @@ pub(super) fn intermediate(facts: &Facts<'_>, context: &GatewayContext, parent: 
     if parent.kind == ParentKind::Gateway {
         findings.extend(without_effect(facts, context));
         findings.extend(not_as_asked(facts, context));
+        findings.extend(weak_oidc_cookies(facts, context));
     }
+    // A field of the Gateway as a whole is reported by each of its listeners.
+    findings.dedup();
     findings.sort_by_key(|finding| finding.severity);
     let words = fleets_in_words(facts, keys);
     match findings.iter().find(|finding| finding.severity == Severity::Error) {

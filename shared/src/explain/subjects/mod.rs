@@ -14,8 +14,9 @@ pub(super) mod used;
 pub(super) mod written;
 
 use super::facts::{Facts, sources, stale};
+use super::findings::NO_EFFECT_YET;
 use super::question::Kind;
-use super::report::{Layer, Subject};
+use super::report::{Finding, Layer, Subject};
 use crate::api::kubernetes::metadata::ObjectKey;
 use crate::gatewayapi::engine::assembly::RouteId;
 
@@ -43,6 +44,19 @@ pub(super) fn at_the_source(facts: &Facts<'_>, subject: &Subject, layers: Vec<La
     let mut layers = sources::needing(facts, subject, sources::remarked(facts, subject, layers));
     if let Some(attachment) = layers.first_mut() {
         attachment.findings.extend(stale::finding(facts, subject));
+        let ignored = ignored_fields(facts, subject, &attachment.findings);
+        attachment.findings.extend(ignored);
     }
     layers
+}
+
+/// A warning for each harmless field that this version doesn't know, unless it is among the `reported` findings.
+fn ignored_fields(facts: &Facts<'_>, subject: &Subject, reported: &[Finding]) -> Vec<Finding> {
+    let object = facts.outcome.resources.get(&subject.kind, &ObjectKey::new(&subject.namespace, &subject.name));
+    let paths = object.iter().flat_map(|object| object.metadata().unknown_fields.harmless());
+    let finding = |path: &str| {
+        let cause = format!("{path} has no effect: this version doesn't know the field");
+        NO_EFFECT_YET.found(subject.clone(), cause).at(path).fix("upgrade the agent, or remove the field")
+    };
+    paths.filter(|path| reported.iter().all(|it| it.path.as_deref() != Some(path))).map(finding).collect()
 }

@@ -14,7 +14,7 @@ use crate::explain::report::{Finding, Layer, LayerName, Severity, Subject};
 use crate::explain::words::list;
 use crate::gatewayapi::decision::{ClosedRule, ParentDecision, ParentOutcome};
 use crate::gatewayapi::policies::attachment::decision::reason;
-use crate::gatewayapi::policies::enforcement::{idle, unknown};
+use crate::gatewayapi::policies::enforcement::{ClosedBy, Closing, idle, unknown};
 use crate::gatewayapi::status::places::PolicyAncestors;
 use crate::gatewayapi::status::policies::decisions;
 use crate::ir::patch::Patched;
@@ -178,21 +178,24 @@ pub(in crate::explain) fn closing(facts: &Facts<'_>, parent: &ParentDecision) ->
         }
     }
     let finding = |(closed, rules): (&ClosedRule, Vec<usize>)| {
-        let policy = &closed.because.policy;
         let rules = list(rules.iter().map(|rule| format!("spec.rules[{rule}]")), "and");
-        let subject = facts.subject_of(Kind::Written(policy.kind), &policy.key);
-        let (definition, fixes) = match &closed.because.fault {
-            Some(fault) => {
-                let meant = sources::meant(facts, &subject, &closed.because.field);
-                (unfit(fault), meant.unwrap_or_else(|| remedy::fixes(facts, &subject, fault)))
-            }
-            None => (catalogue::CLOSED_BY_POLICY, vec![catalogue::CLOSED_BY_POLICY.fix.into()]),
-        };
-        definition
-            .found(subject, closed.because.to_string())
-            .at(closed.because.field.clone())
-            .fact("closed", rules)
-            .fixes(fixes)
+        closed_by(facts, &closed.because).fact("closed", rules)
     };
     found.into_iter().map(finding).collect()
+}
+
+/// The finding for a setting that isn't enforced, on the object that has it.
+pub(super) fn closed_by(facts: &Facts<'_>, closing: &Closing) -> Finding {
+    let subject = match &closing.by {
+        ClosedBy::Policy(policy) => facts.subject_of(Kind::Written(policy.kind), &policy.key),
+        ClosedBy::Parent(kind, key) => facts.subject(kind.names().kind, key),
+    };
+    let (definition, fixes) = match &closing.fault {
+        Some(fault) => {
+            let meant = sources::meant(facts, &subject, &closing.field);
+            (unfit(fault), meant.unwrap_or_else(|| remedy::fixes(facts, &subject, fault)))
+        }
+        None => (catalogue::CLOSED_BY_POLICY, vec![catalogue::CLOSED_BY_POLICY.fix.into()]),
+    };
+    definition.found(subject, closing.to_string()).at(closing.field.clone()).fixes(fixes)
 }

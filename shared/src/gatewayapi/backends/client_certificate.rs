@@ -131,9 +131,7 @@ fn certificate(key: &ObjectKey, secret: Option<&Arc<Secret>>, config: &Config) -
         let sds = sds::config(secret).map_err(|fault| format!("Secret {key} {fault}"))?;
         return Ok(TlsCertificate { sds: Some(sds), ..TlsCertificate::default() });
     }
-    if config.strict {
-        certificates::serving(secret, "", None, true).map_err(|fault| format!("Secret {key}: {}", fault.message))?;
-    }
+    certificates::serving(secret, "", None).map_err(|fault| format!("Secret {key}: {}", fault.message))?;
     let bytes = |name: &str| secret.value(name).unwrap_or_default().to_vec();
     Ok(TlsCertificate {
         name: key.to_string(),

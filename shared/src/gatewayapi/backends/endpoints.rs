@@ -12,6 +12,7 @@ use crate::gatewayapi::engine::view::View;
 use crate::gatewayapi::routes::rules::outcome::reason;
 use crate::ir::destination::{DestinationAddressType, DestinationEndpoint};
 use crate::resources::ServiceOwner;
+use crate::values::local_address;
 
 /// Identifies a Service port in EndpointSlices.
 #[derive(Clone, Copy, Debug)]
@@ -35,7 +36,7 @@ pub fn endpoints(
     port: PortName<'_>,
 ) -> Result<(Vec<DestinationEndpoint>, Option<DestinationAddressType>), RouteFault> {
     let slices = view.endpoint_slices(owner, key);
-    if let Some(fault) = slices.iter().find_map(|slice| address_fault(slice)) {
+    if let Some(fault) = slices.iter().find_map(|slice| address_fault(slice, view.config().protects_loopback)) {
         return Err(fault);
     }
     let mut endpoints = Vec::with_capacity(slices.iter().map(|slice| slice.endpoints.len()).sum());
@@ -75,18 +76,21 @@ fn address_type(slice: &EndpointSlice) -> DestinationAddressType {
     }
 }
 
-/// The first invalid address in a slice. The API server never stores one, and one would make Envoy reject all the
-/// endpoints.
-fn address_fault(slice: &EndpointSlice) -> Option<RouteFault> {
-    if address_type(slice) == DestinationAddressType::Fqdn {
-        return None;
-    }
+/// The first unusable address in a slice. One that is no IP address would make Envoy reject all the endpoints. The API
+/// server refuses loopback addresses, but not names for them, and in a pod Envoy's admin interface is on loopback.
+fn address_fault(slice: &EndpointSlice, protects_loopback: bool) -> Option<RouteFault> {
+    let fault = |text: &str| match address_type(slice) {
+        DestinationAddressType::Fqdn => (protects_loopback && local_address::is_loopback_host(text))
+            .then_some("leads to the proxy itself: use the name of the backend"),
+        _ => text
+            .parse::<IpAddr>()
+            .is_err()
+            .then_some("is no IP address: correct it, or write addressType: FQDN for names"),
+    };
     slice.endpoints.iter().enumerate().find_map(|(endpoint, Endpoint { addresses, .. })| {
-        let (index, text) = addresses.iter().enumerate().find(|(_, text)| text.parse::<IpAddr>().is_err())?;
-        let message = format!(
-            "{text:?} in EndpointSlice {} is no IP address: correct it, or write addressType: FQDN for names",
-            slice.key()
-        );
+        let (index, text, fault) =
+            addresses.iter().enumerate().find_map(|(index, text)| Some((index, text, fault(text)?)))?;
+        let message = format!("{text:?} in EndpointSlice {} {fault}", slice.key());
         let path = FieldPath::root().within_item("addresses", index).within_item("endpoints", endpoint);
         let fault = RouteFault::reference(FieldPath::field("name"), reason::INVALID_ADDRESS, message);
         Some(fault.lies_in(EndpointSlice::KIND, &slice.key(), path))
@@ -146,14 +150,15 @@ mod tests {
     #[test]
     fn only_addresses_are_addresses() {
         let place = |kind: &str, address: &str| {
-            let endpoints = format!(r#"[{{"addresses":["::1"]}},{{"addresses":["10.0.0.1","{address}"]}}]"#);
+            let endpoints = format!(r#"[{{"addresses":["::2"]}},{{"addresses":["10.0.0.1","{address}"]}}]"#);
             let json = format!(r#"{{"metadata":{{"name":"s"}},"addressType":"{kind}","endpoints":{endpoints}}}"#);
-            let fault = address_fault(&serde_json::from_str(&json).unwrap())?;
+            let fault = address_fault(&serde_json::from_str(&json).unwrap(), true)?;
             Some(fault.diagnostic.origin.unwrap().path.to_string())
         };
         assert_eq!(place("IPv4", "10.0.0.2"), None);
         assert_eq!(place("IPv4", "cart").as_deref(), Some("endpoints[1].addresses[1]"));
         assert_eq!(place("FQDN", "cart"), None);
+        assert_eq!(place("FQDN", "localhost").as_deref(), Some("endpoints[1].addresses[1]"));
     }
 
     #[test]

@@ -43,8 +43,8 @@ impl Referrer<'_> {
         self.from.group == ROUTE_GROUP
     }
 
-    /// Whether cross-namespace references need a ReferenceGrant. An EnvoyProxy is exempt: its author already controls
-    /// the proxies.
+    /// Whether cross-namespace references need a ReferenceGrant. An EnvoyProxy is exempt: its author can send
+    /// telemetry to any address.
     pub fn needs_grant(&self) -> bool {
         self.from.kind != EnvoyProxy::KIND
     }

@@ -13,6 +13,7 @@ use crate::gatewayapi::engine::view::View;
 use crate::gatewayapi::metadata::resource_metadata;
 use crate::ir::destination::DestinationSetting;
 use crate::resources::ServiceOwner;
+use crate::values::local_address;
 
 /// The destination setting for one port of a ServiceImport. One without IPs always uses its endpoints.
 ///
@@ -25,8 +26,9 @@ pub fn setting(
     port: &ServiceImportPort,
 ) -> Result<DestinationSetting, RouteFault> {
     let (protocol, force_http1_upstream) = app_protocol::spoken(referrer.speaks, port.app_protocol.as_deref());
-    // The CRD doesn't validate that these are IP addresses.
-    let mut addresses = import.spec.ips.iter().filter(|text| text.parse::<IpAddr>().is_ok()).peekable();
+    // The CRD doesn't validate these. In a pod, Envoy's admin interface is on loopback.
+    let is_usable = |address: IpAddr| !view.config().protects_loopback || !local_address::is_loopback(address);
+    let mut addresses = import.spec.ips.iter().filter(|text| text.parse().is_ok_and(is_usable)).peekable();
     let (endpoints, address_type) = if referrer.routes_to_services() && addresses.peek().is_some() {
         (addresses.map(|address| cluster_ip_endpoint(address, port.port)).collect(), None)
     } else {

@@ -148,10 +148,8 @@ fn client(
         alpn_protocols,
         fingerprints: _,
     } = settings;
-    let config = view.config();
-    if config.strict
-        && let Some(unknown) =
-            tls_parameters::fault(config, ciphers, ecdh_curves, signature_algorithms, reason::INVALID_BACKEND_TLS)
+    if let Some(unknown) =
+        tls_parameters::fault(ciphers, ecdh_curves, signature_algorithms, reason::INVALID_BACKEND_TLS)
     {
         let message = format!("Backend {key}, spec.tls.{unknown}");
         let made = RouteFault::reference(FieldPath::field("name"), unknown.reason, message);

@@ -2,16 +2,22 @@
 
 use crate::api::backend::{Backend, BackendEndpoint, BackendType};
 use crate::api::kubernetes::metadata::Object;
+use crate::api::unknown_fields;
+use crate::config::Config;
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::gatewayapi::engine::view::View;
 use crate::gatewayapi::policies::backend_tls;
 use crate::gatewayapi::routes::hostname::{ip_address, is_ip_address, is_subdomain};
 use crate::gatewayapi::routes::rules::outcome::reason;
+use crate::values::local_address;
 
 /// Why `backend` is invalid, if it is. Loopback addresses and single-label hostnames are allowed when proxies run on
 /// this host.
 pub fn fault(view: &View<'_>, backend: &Backend) -> Option<Diagnostic> {
-    let running_on_host = view.config().running_on_host;
+    if let Some(path) = backend.metadata.unknown_fields.first() {
+        let message = unknown_fields::message("the Backend gets no traffic");
+        return Some(Diagnostic::new(FieldPath::field(path), reason::UNSUPPORTED_VALUE, message));
+    }
     if backend.spec.r#type == Some(BackendType::DynamicResolver) && !backend.spec.endpoints.is_empty() {
         let message = "a DynamicResolver finds its endpoints at run time: remove the endpoints, or the type";
         return Some(spec_fault(FieldPath::field("endpoints"), reason::INVALID_BACKEND_REF, message));
@@ -22,7 +28,7 @@ pub fn fault(view: &View<'_>, backend: &Backend) -> Option<Diagnostic> {
             .endpoints
             .iter()
             .enumerate()
-            .find_map(|(index, endpoint)| endpoint_fault(index, endpoint, running_on_host))
+            .find_map(|(index, endpoint)| endpoint_fault(index, endpoint, view.config()))
     })
 }
 
@@ -55,24 +61,30 @@ fn ports(backend: &Backend) -> Vec<i32> {
     backend.spec.endpoints.iter().filter_map(port).collect()
 }
 
-fn endpoint_fault(index: usize, endpoint: &BackendEndpoint, running_on_host: bool) -> Option<Diagnostic> {
+fn endpoint_fault(index: usize, endpoint: &BackendEndpoint, config: &Config) -> Option<Diagnostic> {
     let BackendEndpoint { hostname, fqdn, ip, unix: _, zone: _ } = endpoint;
     let fault =
         |path: FieldPath, message| spec_fault(path.within_item("endpoints", index), reason::INVALID_ADDRESS, message);
-    if let Some(message) = hostname.as_deref().and_then(|name| hostname_fault(name, running_on_host)) {
+    if let Some(message) = hostname.as_deref().and_then(|name| hostname_fault(name, config)) {
         return Some(fault(FieldPath::field("hostname"), message));
     }
-    if let Some(message) = fqdn.as_ref().and_then(|fqdn| hostname_fault(&fqdn.hostname, running_on_host)) {
+    if let Some(message) = fqdn.as_ref().and_then(|fqdn| hostname_fault(&fqdn.hostname, config)) {
         return Some(fault(FieldPath::field("hostname").within("fqdn"), message));
     }
-    let message = address_fault(&ip.as_ref()?.address, running_on_host)?;
+    let message = address_fault(&ip.as_ref()?.address, config.running_on_host)?;
     Some(fault(FieldPath::field("address").within("ip"), message))
 }
 
-fn hostname_fault(name: &str, running_on_host: bool) -> Option<String> {
+fn hostname_fault(name: &str, config: &Config) -> Option<String> {
     if !is_subdomain(name.strip_suffix('.').unwrap_or(name)) {
         Some(format!("{name:?} is no hostname"))
-    } else if !running_on_host && !name.contains('.') {
+    } else if config.protects_loopback
+        && name.contains('.')
+        && local_address::is_loopback_host(name)
+        && !is_ip_address(name)
+    {
+        Some(format!("{name:?} is a name for loopback, which leads to the proxy itself"))
+    } else if !config.running_on_host && !name.contains('.') {
         Some(format!("{name:?} needs at least two labels with a dot between them"))
     } else if is_ip_address(name) {
         Some(format!("{name:?} is an IP address: write it as ip.address"))
@@ -84,7 +96,7 @@ fn hostname_fault(name: &str, running_on_host: bool) -> Option<String> {
 fn address_fault(text: &str, running_on_host: bool) -> Option<String> {
     match ip_address(text) {
         None => Some(format!("{text:?} is no IP address")),
-        Some(address) if address.is_loopback() && !running_on_host => Some(format!(
+        Some(address) if local_address::is_loopback(address) && !running_on_host => Some(format!(
             "{text} is a loopback address, which leads to the proxy itself unless proxies run on this host"
         )),
         Some(_) => None,
@@ -94,7 +106,6 @@ fn address_fault(text: &str, running_on_host: bool) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Config;
     use crate::gatewayapi::engine::view::Attachments;
     use crate::resources::{Resources, decode};
 
@@ -105,7 +116,10 @@ mod tests {
                 .unwrap();
         let decoded = decode::manifests("test.yaml", policy);
         let resources: Resources = decoded.objects.into_iter().map(|found| found.object).collect();
-        let (attachments, config) = (Attachments::default(), Config { running_on_host, ..Config::default() });
+        let (attachments, config) = (
+            Attachments::default(),
+            Config { running_on_host, protects_loopback: !running_on_host, ..Config::default() },
+        );
         fault(&View::new(&resources, &attachments, &config), &backend).map(|fault| fault.path.to_string())
     }
 

@@ -203,8 +203,8 @@ mod tests {
         assert_eq!((refusal.reason, refusal.path.to_string().as_str()), (INVALID_PARAMETERS, "spec.parametersRef"));
         let words = "spec.backendTLS.clientCertificateRef: there is no Secret n/client";
         assert!(refusal.message.contains(words), "{}", refusal.message);
-        let secret = r#"{"metadata":{"name":"client","namespace":"n"},"data":{"tls.crt":"YQ==","tls.key":"YQ=="}}"#;
-        let secret: crate::api::kubernetes::secret::Secret = serde_json::from_str(secret).unwrap();
+        let mut secret = crate::gatewayapi::secrets::certificates::tests::secret("client", &["client.example.com"]);
+        secret.metadata.namespace = Some("n".into());
         assert_eq!(decided(vec![class(REF).into(), proxy(named), secret.into()]).unwrap().refusal(), None);
     }
 

@@ -15,6 +15,7 @@ use crate::api::string_match::{StringMatch, StringMatchType};
 use crate::config::Config;
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::gatewayapi::tls_parameters;
+use crate::isolation;
 use crate::merge::{self, strategic};
 use crate::reading::read;
 use crate::values::{AddressRange, RegularExpression, address_range};
@@ -107,6 +108,13 @@ pub fn validate(spec: &EnvoyProxySpec, config: &Config) -> Vec<Diagnostic> {
     let mut faults = Vec::new();
     if let Some(provider) = &spec.provider {
         faults.extend(provider_faults(provider).into_iter().map(|fault| fault.within("provider")));
+        let rules = isolation::Rules {
+            shares_namespace: !config.gateway_namespace_mode,
+            allows_patches: config.envoy_proxy_patch,
+        };
+        let kubernetes = provider.kubernetes.iter().filter(|_| !config.running_on_host);
+        let forbidden = kubernetes.flat_map(|kubernetes| isolation::provider_faults(kubernetes, rules));
+        faults.extend(forbidden.map(|fault| fault.within("kubernetes").within("provider")));
     }
     if let Some(telemetry) = &spec.telemetry {
         let access_log = telemetry.access_log.iter().flat_map(access_log_faults);
@@ -114,8 +122,8 @@ pub fn validate(spec: &EnvoyProxySpec, config: &Config) -> Vec<Diagnostic> {
         let metrics = telemetry.metrics.iter().flat_map(metrics_faults);
         faults.extend(metrics.map(|fault| fault.within("metrics").within("telemetry")));
     }
-    let unknown = spec.backend_tls.as_ref().filter(|_| config.strict).and_then(|tls| {
-        tls_parameters::fault(config, &tls.ciphers, &tls.ecdh_curves, &tls.signature_algorithms, INVALID_PARAMETERS)
+    let unknown = spec.backend_tls.as_ref().and_then(|tls| {
+        tls_parameters::fault(&tls.ciphers, &tls.ecdh_curves, &tls.signature_algorithms, INVALID_PARAMETERS)
     });
     faults.extend(unknown.map(|fault| fault.within("backendTLS")));
     faults.extend(filter_order_fault(&spec.filter_order));

@@ -1,9 +1,9 @@
 //! The InfraIR of a fleet: what is to run, where, under which labels, and which ports it exposes.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::FleetPlan;
+use super::labels::owner_labels;
 use super::member::Member;
 use crate::api::envoy_proxy::{EnvoyProxy, EnvoyProxyStatus};
 use crate::api::gateway_api::gateway::{AddressType, Gateway};
@@ -14,21 +14,7 @@ use crate::gatewayapi::status::gateways;
 use crate::gatewayapi::telemetry::Observability;
 use crate::ir::infra::{Infra, InfraMetadata, ProxyInfra, ProxyListener};
 use crate::ir::metadata::ResourceMetadata;
-use crate::names::{OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
-
-/// The labels by which a fleet's objects are found.
-pub(super) fn owner_labels(plan: &FleetPlan, gateway: &Gateway) -> BTreeMap<String, String> {
-    let key = gateway.key();
-    if plan.class.merge_gateways {
-        [(OWNING_GATEWAY_CLASS.to_owned(), plan.class.name.to_string())].into()
-    } else {
-        [
-            (OWNING_GATEWAY_NAMESPACE.to_owned(), key.namespace.to_string()),
-            (OWNING_GATEWAY_NAME.to_owned(), key.name.to_string()),
-        ]
-        .into()
-    }
-}
+use crate::isolation::is_foreign_label;
 
 /// The namespace a fleet runs in.
 pub(in crate::gatewayapi) fn namespace(view: &View<'_>, gateway: &Gateway) -> String {
@@ -68,7 +54,9 @@ pub(in crate::gatewayapi) fn infra(
 fn metadata(plan: &FleetPlan, gateway: &Gateway, own_namespace: bool) -> InfraMetadata {
     let infrastructure = gateway.spec.infrastructure.as_ref();
     let mut labels = infrastructure.map(|it| it.labels.clone()).unwrap_or_default();
-    labels.extend(owner_labels(plan, gateway));
+    let own = owner_labels(&plan.class, gateway);
+    labels.retain(|key, value| own_namespace || !is_foreign_label(&own, key, value));
+    labels.extend(own);
     let (kind, name) = if own_namespace {
         (Gateway::KIND, gateway.key().name.to_string())
     } else {

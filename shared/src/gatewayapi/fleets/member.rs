@@ -74,6 +74,8 @@ pub(in crate::gatewayapi) fn judge(view: &View<'_>, class: &ClassDecision, gatew
         let fault = client_certificate::fault_of_proxy(own, view.config(), |key| view.secret(key))?;
         Some(cannot_be_used(&own.key(), &fault))
     });
+    let rejected =
+        rejected.or_else(|| super::labels::fault(class, gateway).filter(|_| !view.config().gateway_namespace_mode));
     let own_faults = own.as_ref().map(|proxy| envoy_proxy::validate(&proxy.spec, view.config())).unwrap_or_default();
     let default = view.config().default_envoy_proxy.as_deref();
     let (effective, unmergeable) = match envoy_proxy::effective(default, of_class, own.as_ref()) {

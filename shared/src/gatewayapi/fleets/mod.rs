@@ -4,6 +4,7 @@ pub mod classes;
 pub mod envoy_proxy;
 pub mod fleet;
 pub(super) mod infra;
+mod labels;
 pub(super) mod member;
 pub(super) mod proxy_service;
 

@@ -17,7 +17,7 @@ pub(in crate::gatewayapi) fn destination(
     plan: &FleetPlan,
     gateway: &Gateway,
 ) -> Option<RouteDestination> {
-    let labels = infra::owner_labels(plan, gateway);
+    let labels = super::labels::owner_labels(&plan.class, gateway);
     let namespace = infra::namespace(view, gateway);
     let found = view.service_by_labels(&namespace, &labels)?;
     let port = found.spec.ports.as_deref().and_then(<[_]>::first)?;

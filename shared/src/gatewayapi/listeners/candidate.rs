@@ -9,6 +9,7 @@ use crate::api::kubernetes::metadata::Object as _;
 use crate::gatewayapi::fleets::fleet::{AllowedNamespaces, RouteGroupKind};
 use crate::gatewayapi::parent::{Parent, ParentKind};
 use crate::gatewayapi::policies::attachment::applied::InheritedPolicy;
+use crate::gatewayapi::policies::enforcement::Closing;
 use crate::gatewayapi::secrets::frontend_validation::FrontendValidation;
 use crate::ir::route::extension_ref::UnstructuredRef;
 
@@ -51,6 +52,8 @@ pub(super) struct Spec {
     pub(super) shapes_clusters: bool,
     /// The policies that are sent to extension servers with it.
     pub(super) extension_policies: Vec<UnstructuredRef>,
+    /// Set if a field that this version doesn't know covers it.
+    pub(super) unknown_field: Option<Closing>,
 }
 
 impl Default for Spec {
@@ -63,6 +66,7 @@ impl Default for Spec {
             above: Vec::new(),
             shapes_clusters: false,
             extension_policies: Vec::new(),
+            unknown_field: None,
         }
     }
 }

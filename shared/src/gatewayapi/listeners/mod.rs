@@ -10,6 +10,7 @@ mod overlaps;
 pub(super) mod parents;
 mod ports;
 mod tls;
+mod unknown_fields;
 
 use std::sync::Arc;
 
@@ -172,6 +173,7 @@ fn candidates<'p>(
                     extension_policies: of_gateway
                         .map(|of| extension_server::on_listener(view, of.parent, parent.name.kind, &listener.name))
                         .unwrap_or_default(),
+                    unknown_field: unknown_fields::closing(input.gateway, parent, index),
                     ..check(view, input, &parent.name, listener)
                 },
             });
@@ -220,6 +222,9 @@ fn context(
     if let Some(Overlap { reason, message, of_certificates: _ }) = overlap {
         status::set(&mut conditions, status::holds("OverlappingTLSConfig", reason, message, candidate.generation));
     }
+    if let Some(closing) = &candidate.spec.unknown_field {
+        unknown_fields::report(closing, &mut conditions, candidate.generation);
+    }
     ListenerContext {
         listener: candidate.listener.clone(),
         parent: candidate.parent.clone(),
@@ -229,7 +234,7 @@ fn context(
         ready,
         conditions,
         faults,
-        closing_routes: closing.into_iter().collect(),
+        closing_routes: closing.into_iter().chain(candidate.spec.unknown_field.clone()).collect(),
         above: candidate.spec.above.clone(),
         geo_ip,
         shapes_clusters: candidate.spec.shapes_clusters,

@@ -102,30 +102,28 @@ fn terminate(
                 }
                 continue;
             }
-            Ok(Found::Certificate(key, secret)) => {
-                match certificates::serving(secret, &key.to_string(), view.now(), view.config().strict) {
-                    Ok(serving) => {
-                        termination.holds_until = sooner(termination.holds_until, serving.holds_until);
-                        match certificates::taken_domain(&serving, &mut served) {
-                            None => {
-                                termination.dns_names.extend(serving.dns_names);
-                                termination.certificates.push(serving.certificate);
-                                continue;
-                            }
-                            Some(domain) => unfit(format!(
-                                "Secret {key} is for {domain}, and so is an earlier certificate with the same kind of key \
-                             ({}); drop one of them",
-                                serving.algorithm
-                            )),
+            Ok(Found::Certificate(key, secret)) => match certificates::serving(secret, &key.to_string(), view.now()) {
+                Ok(serving) => {
+                    termination.holds_until = sooner(termination.holds_until, serving.holds_until);
+                    match certificates::taken_domain(&serving, &mut served) {
+                        None => {
+                            termination.dns_names.extend(serving.dns_names);
+                            termination.certificates.push(serving.certificate);
+                            continue;
                         }
-                    }
-                    Err(refusal) => {
-                        termination.holds_until = sooner(termination.holds_until, refusal.holds_until);
-                        let fault = unfit(format!("Secret {key}: {}", refusal.message));
-                        fault.lies_in(Secret::KIND, &key, FieldPath::root())
+                        Some(domain) => unfit(format!(
+                            "Secret {key} is for {domain}, and so is an earlier certificate with the same kind of key \
+                             ({}); drop one of them",
+                            serving.algorithm
+                        )),
                     }
                 }
-            }
+                Err(refusal) => {
+                    termination.holds_until = sooner(termination.holds_until, refusal.holds_until);
+                    let fault = unfit(format!("Secret {key}: {}", refusal.message));
+                    fault.lies_in(Secret::KIND, &key, FieldPath::root())
+                }
+            },
             Err(fault) => fault,
         };
         refused.push(fault.within_item("certificateRefs", index).within("tls"));

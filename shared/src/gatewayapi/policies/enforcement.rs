@@ -7,6 +7,8 @@ use serde_json::Value;
 
 use crate::api::backend_traffic_policy::BackendTrafficPolicySpec;
 use crate::api::gateway_api::backend_tls_policy::BackendTlsPolicySpec;
+use crate::api::kinds::ObjectKind;
+use crate::api::kubernetes::metadata::ObjectKey;
 use crate::api::security_policy::SecurityPolicySpec;
 use crate::api::written::{Written, WrittenId, WrittenKind};
 use crate::diagnostic::Diagnostic;
@@ -86,11 +88,39 @@ const fn most(kind: WrittenKind) -> Covered {
     }
 }
 
-/// A policy setting that isn't enforced and so closes the policy's targets.
+/// The object with a setting that isn't enforced.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ClosedBy {
+    /// A policy, which closes its targets.
+    Policy(WrittenId),
+    /// A Gateway or ListenerSet, which closes the routes of its listeners.
+    Parent(ObjectKind, ObjectKey),
+}
+
+impl ClosedBy {
+    /// The policy, if it is one.
+    pub const fn policy(&self) -> Option<&WrittenId> {
+        match self {
+            Self::Policy(policy) => Some(policy),
+            Self::Parent(..) => None,
+        }
+    }
+}
+
+impl fmt::Display for ClosedBy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Policy(policy) => policy.fmt(f),
+            Self::Parent(kind, key) => write!(f, "{} {key}", kind.names().kind),
+        }
+    }
+}
+
+/// A setting that isn't enforced and so closes what it covers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Closing {
-    /// The policy.
-    pub policy: WrittenId,
+    /// The object that has it.
+    pub by: ClosedBy,
     /// Its field: `spec.jwt`.
     pub field: String,
     /// What is closed.
@@ -103,16 +133,16 @@ impl Closing {
     /// The closing caused by a fault of a policy.
     pub fn because_of(policy: &WrittenId, covered: Covered, fault: &Diagnostic) -> Self {
         let field = fault.path.to_string();
-        Self { policy: policy.clone(), field, covered, fault: Some(Box::new(fault.clone())) }
+        Self { by: ClosedBy::Policy(policy.clone()), field, covered, fault: Some(Box::new(fault.clone())) }
     }
 }
 
 impl fmt::Display for Closing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.fault {
-            Some(fault) if self.field.is_empty() => write!(f, "{} can't be enforced: {}", self.policy, fault.message),
-            Some(fault) => write!(f, "{} can't be enforced: {}: {}", self.policy, self.field, fault.message),
-            None => write!(f, "{} asks for {}, which this version doesn't know", self.policy, self.field),
+            Some(fault) if self.field.is_empty() => write!(f, "{} can't be enforced: {}", self.by, fault.message),
+            Some(fault) => write!(f, "{} can't be enforced: {}: {}", self.by, self.field, fault.message),
+            None => write!(f, "{} asks for {}, which this version doesn't know", self.by, self.field),
         }
     }
 }
@@ -120,7 +150,7 @@ impl fmt::Display for Closing {
 /// The closings caused by a policy's unknown fields.
 pub fn closings(policy: &Written) -> Vec<Closing> {
     let covered = most(policy.id.kind);
-    let closing = |field| Closing { policy: policy.id.clone(), field, covered, fault: None };
+    let closing = |field| Closing { by: ClosedBy::Policy(policy.id.clone()), field, covered, fault: None };
     unknown(policy).into_iter().map(closing).collect()
 }
 

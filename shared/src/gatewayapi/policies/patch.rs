@@ -11,7 +11,7 @@ use crate::api::gateway_api::gateway_class::GatewayClass;
 use crate::api::gateway_api::references::ParentReference;
 use crate::api::kubernetes::metadata::{Object, ObjectKey};
 use crate::api::policy::status::{PolicyAncestorStatus, PolicyStatus};
-use crate::api::written::{TargetKind, Written, WrittenKind};
+use crate::api::written::{TargetKind, Written, WrittenKind, targets_a_fleet};
 use crate::diagnostic::{Diagnostic, FieldPath, Remedy};
 use crate::gatewayapi::engine::view::View;
 use crate::gatewayapi::policies::attachment::attached::attached_by_name;
@@ -23,6 +23,9 @@ use crate::status::{fails, holds};
 
 /// The condition reason while EnvoyPatchPolicies are disabled.
 const DISABLED: &str = "Disabled";
+
+/// The message for a target of another group or kind.
+const OTHER_KIND: &str = "only a Gateway or a GatewayClass of the group gateway.networking.k8s.io can be patched";
 
 /// The translated patch policies of one fleet.
 #[derive(Debug, Default)]
@@ -54,6 +57,7 @@ pub(in crate::gatewayapi) fn of_fleet(
     let mut patches = Patches::default();
     for Found { policy, place, refusal, is_here } in found(view, class, merged, gateways) {
         let mut decision = PolicyDecision::accepted(policy.id.clone(), place);
+        let refusal = if targets_a_fleet(&policy.spec) { refusal } else { Some(OTHER_KIND) };
         let spec = if !view.config().envoy_patch_policy_enabled {
             let message = "EnvoyPatchPolicies are off: set extensionApis.enableEnvoyPatchPolicy in the EnvoyGateway \
                            configuration";

@@ -48,7 +48,7 @@ pub(super) fn string_matches(
 ///
 /// # Errors
 /// A message, if Envoy wouldn't accept the expression.
-pub(super) fn path_match(written: &PathMatch, strict: bool) -> Result<StringMatch, String> {
+pub(super) fn path_match(written: &PathMatch) -> Result<StringMatch, String> {
     let PathMatch { r#type, value, invert } = written;
     let made = StringMatch { invert: *invert, ..StringMatch::default() };
     Ok(match r#type {
@@ -58,7 +58,7 @@ pub(super) fn path_match(written: &PathMatch, strict: bool) -> Result<StringMatc
         }
         Some(PathMatchType::PathPrefix) | None if value == "/" => StringMatch { prefix: Some(value.clone()), ..made },
         Some(PathMatchType::PathPrefix) | None => {
-            let expression = of_path(value, true, strict);
+            let expression = of_path(value, true);
             StringMatch { safe_regex: Some(RegularExpression::new(expression)?), ..made }
         }
         Some(PathMatchType::Other(name)) => return Err(format!("{name:?} is no way to compare paths")),

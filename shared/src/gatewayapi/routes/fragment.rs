@@ -109,7 +109,9 @@ pub fn fragment<'a, T>(
                 if dropped_rules.is_empty() {
                     dropped_rules.clone_from(&rules.dropped);
                 }
-                if kind == RouteKind::Grpc && !dropped_rules.is_empty() && dropped_rules.len() == number {
+                // Rules with unknown fields keep their requests, which another route would serve unprotected.
+                let is_unusable = !dropped_rules.is_empty() && dropped_rules.len() == number;
+                if kind == RouteKind::Grpc && is_unusable && metadata.unknown_fields.first().is_none() {
                     turn_away(listeners);
                 }
             }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::api::gateway_api::references::BackendRef;
 use crate::api::kubernetes::metadata::{ObjectKey, ObjectMeta, Refusal};
+use crate::api::unknown_fields;
 use crate::api::written::WrittenKind;
 use crate::diagnostic::FieldPath;
 use crate::gatewayapi::backends::Target;
@@ -98,20 +99,25 @@ pub fn place(
     if let Some(Refusal { path: _, message }) = metadata.refused.as_deref() {
         return Some(RouteFault::accepted(FieldPath::field("spec"), reason::UNSUPPORTED_VALUE, message.clone()));
     }
+    let unknown_field = metadata.unknown_fields.first();
     let contexts = gateway.map(|gateway| gateway.listeners.as_slice()).unwrap_or_default();
     for decision in decisions {
         if let ListenerOutcome::Attached { hostnames, listener_ready: true, routes: _, layer4 } = &mut decision.outcome
             && let Some(context) = contexts.iter().find(|context| context.ir_name == decision.ir_name)
         {
             // Admit no clients if their ClientTrafficPolicy can't be enforced.
-            if decision.closed.iter().any(|closed| closed.because.policy.kind == WrittenKind::ClientTrafficPolicy) {
+            if decision
+                .closed
+                .iter()
+                .any(|closed| closed.because.by.policy().is_some_and(|it| it.kind == WrittenKind::ClientTrafficPolicy))
+            {
                 continue;
             }
             let Forwarding { destination, shared } = forwarding;
             let policies = decision.policies.first().map(Vec::as_slice).unwrap_or_default();
             let shared = shared.as_ref().filter(|_| !shared_clusters::needs_own_clusters(context, policies));
             let destination = match shared {
-                _ if !decision.closed.is_empty() => {
+                _ if !decision.closed.is_empty() || unknown_field.is_some() => {
                     Arc::new(RouteDestination { settings: Vec::new(), ..(**destination).clone() })
                 }
                 Some(shared) => {
@@ -127,7 +133,8 @@ pub fn place(
             }
         }
     }
-    None
+    let message = || unknown_fields::message("the route forwards no traffic");
+    unknown_field.map(|path| RouteFault::accepted(FieldPath::field(path), reason::UNSUPPORTED_VALUE, message()))
 }
 
 #[cfg(test)]

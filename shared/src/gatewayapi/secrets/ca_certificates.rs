@@ -69,9 +69,7 @@ pub(in crate::gatewayapi) fn read(
         };
         supported = true;
         let found = found.map_err(at)?;
-        if view.config().strict {
-            check(&found).map_err(|fault| at(unfit(format!("{kind} {name}: {fault}"))))?;
-        }
+        check(&found).map_err(|fault| at(unfit(format!("{kind} {name}: {fault}"))))?;
         pem.push(found);
     }
     match (pem.is_empty(), sds) {
@@ -141,11 +139,14 @@ fn of_sds_server(view: &View<'_>, key: &ObjectKey, secret: &Secret) -> Result<Sd
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::api::any_object::AnyObject;
     use crate::api::kubernetes::cluster_trust_bundle::ClusterTrustBundle;
     use crate::config::Config;
     use crate::gatewayapi::engine::view::Attachments;
+    use crate::gatewayapi::secrets::certificates::tests::pem;
     use crate::resources::Resources;
 
     fn read_refs(refs: &str, objects: Vec<AnyObject>) -> Result<Authorities, &'static str> {
@@ -156,25 +157,26 @@ mod tests {
         read(&view, from, &serde_json::from_str::<Vec<ObjectReference>>(refs).unwrap()).map_err(|fault| fault.reason)
     }
 
-    fn config_map(name: &str, key: &str) -> AnyObject {
-        let json =
-            format!(r#"{{"metadata":{{"name":"{name}","namespace":"infra"}},"data":{{"{key}":"PEM of {name}"}}}}"#);
-        serde_json::from_str::<ConfigMap>(&json).unwrap().into()
+    fn config_map(name: &str, key: &str, pem: &str) -> AnyObject {
+        let json = json!({"metadata": {"name": name, "namespace": "infra"}, "data": {key: pem}});
+        serde_json::from_value::<ConfigMap>(json).unwrap().into()
     }
 
     #[test]
     fn several_bundles_stand_one_after_the_other() {
         let refs = r#"[{"group":"","kind":"ConfigMap","name":"a"},{"group":"","kind":"ConfigMap","name":"b"}]"#;
-        let read = read_refs(refs, vec![config_map("a", "ca.crt"), config_map("b", "any")]);
-        assert_eq!(read, Ok(Authorities::Pem("PEM of a\nPEM of b".to_owned())));
+        let (a, b) = (pem("a.example.com"), pem("b.example.com"));
+        let read = read_refs(refs, vec![config_map("a", "ca.crt", a.trim_end()), config_map("b", "any", &b)]);
+        assert_eq!(read, Ok(Authorities::Pem(format!("{}\n{b}", a.trim_end()))));
     }
 
     #[test]
     fn a_trust_bundle_is_in_no_namespace() {
-        let bundle = r#"{"metadata":{"name":"all"},"spec":{"trustBundle":"PEM of all"}}"#;
-        let bundle: ClusterTrustBundle = serde_json::from_str(bundle).unwrap();
+        let all = pem("all.example.com");
+        let bundle = json!({"metadata": {"name": "all"}, "spec": {"trustBundle": all}});
+        let bundle: ClusterTrustBundle = serde_json::from_value(bundle).unwrap();
         let refs = r#"[{"group":"certificates.k8s.io","kind":"ClusterTrustBundle","name":"all"}]"#;
-        assert_eq!(read_refs(refs, vec![bundle.into()]), Ok(Authorities::Pem("PEM of all".to_owned())));
+        assert_eq!(read_refs(refs, vec![bundle.into()]), Ok(Authorities::Pem(all)));
         assert_eq!(read_refs(refs, vec![]), Err(INVALID_REF));
     }
 

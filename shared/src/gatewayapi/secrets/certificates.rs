@@ -61,17 +61,12 @@ impl From<String> for Refused {
     }
 }
 
-/// Reads the certificate of a Secret. Without `now`, validity periods aren't checked. If `strict`, it must be one that
-/// Envoy accepts ([`Config::strict`](crate::config::Config)).
+/// Reads the certificate of a Secret, which must be one that Envoy accepts. Without `now`, validity periods aren't
+/// checked.
 ///
 /// # Errors
 /// Why it can't be served.
-pub(in crate::gatewayapi) fn serving(
-    secret: &Secret,
-    name: &str,
-    now: Option<Timestamp>,
-    strict: bool,
-) -> Result<Serving, Refused> {
+pub(in crate::gatewayapi) fn serving(secret: &Secret, name: &str, now: Option<Timestamp>) -> Result<Serving, Refused> {
     let chain = pem_blocks::blocks(secret.value(CERTIFICATE).unwrap_or_default());
     let Some(leaf_block) = chain.first() else {
         return Err(format!("{CERTIFICATE} holds no certificate in PEM form").into());
@@ -93,11 +88,9 @@ pub(in crate::gatewayapi) fn serving(
         return Err(format!("{PRIVATE_KEY} isn't the key of the first certificate in {CERTIFICATE}").into());
     }
     let staple = secret.value(OCSP_STAPLE).unwrap_or_default();
-    if strict {
-        check_key(leaf.public_key())?;
-        if !staple.is_empty() {
-            ocsp_response::check(staple, leaf.raw_serial()).map_err(|fault| format!("{OCSP_STAPLE} {fault}"))?;
-        }
+    check_key(leaf.public_key())?;
+    if !staple.is_empty() {
+        ocsp_response::check(staple, leaf.raw_serial()).map_err(|fault| format!("{OCSP_STAPLE} {fault}"))?;
     }
     let dns_names = dns_names(&leaf);
     let domains = if dns_names.is_empty() { common_name(&leaf).into_iter().collect() } else { dns_names.clone() };
@@ -220,6 +213,11 @@ pub(in crate::gatewayapi) mod tests {
         secret_with(name, &chain(names, &key), &key.serialize_pem())
     }
 
+    /// A self-signed certificate for `name`, in PEM.
+    pub(in crate::gatewayapi) fn pem(name: &str) -> String {
+        chain(&[name], &KeyPair::generate().unwrap())
+    }
+
     fn chain(names: &[&str], key: &KeyPair) -> String {
         let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
         let mut params = CertificateParams::new(names).unwrap();
@@ -246,7 +244,7 @@ pub(in crate::gatewayapi) mod tests {
     #[test]
     fn a_certificate_and_its_key_are_served() {
         let secret = secret("tls", &["a.example.com", "b.example.com"]);
-        let serving = serving(&secret, "infra/tls", at("2025-01-01T00:00:00Z"), true).unwrap();
+        let serving = serving(&secret, "infra/tls", at("2025-01-01T00:00:00Z")).unwrap();
         assert_eq!(serving.certificate.name, "infra/tls");
         assert_eq!(serving.dns_names, ["a.example.com", "b.example.com"]);
         assert_eq!(serving.algorithm, "ECDSA");
@@ -255,7 +253,7 @@ pub(in crate::gatewayapi) mod tests {
 
     #[test]
     fn a_certificate_without_names_is_for_its_common_name() {
-        let serving = serving(&secret("tls", &[]), "infra/tls", None, true).unwrap();
+        let serving = serving(&secret("tls", &[]), "infra/tls", None).unwrap();
         assert!(serving.dns_names.is_empty());
         assert_eq!(serving.domains, ["common.example.com"]);
     }
@@ -263,19 +261,19 @@ pub(in crate::gatewayapi) mod tests {
     #[test]
     fn a_certificate_out_of_its_time_is_refused() {
         let secret = secret("tls", &["a.example.com"]);
-        let late = serving(&secret, "infra/tls", at("2030-01-01T00:00:01Z"), true).unwrap_err();
+        let late = serving(&secret, "infra/tls", at("2030-01-01T00:00:01Z")).unwrap_err();
         assert!(late.message.contains("expired at 2030-01-01T00:00:00Z"), "{}", late.message);
-        let early = serving(&secret, "infra/tls", at("2019-12-31T23:59:59Z"), true).unwrap_err();
+        let early = serving(&secret, "infra/tls", at("2019-12-31T23:59:59Z")).unwrap_err();
         assert!(early.message.contains("isn't valid before 2020-01-01T00:00:00Z"), "{}", early.message);
         assert_eq!(early.holds_until, at("2020-01-01T00:00:00Z").map(|time| time.unix_seconds()));
-        assert!(serving(&secret, "infra/tls", None, true).is_ok());
+        assert!(serving(&secret, "infra/tls", None).is_ok());
     }
 
     #[test]
     fn the_key_of_another_certificate_is_refused() {
         let (one, two) = (KeyPair::generate().unwrap(), KeyPair::generate().unwrap());
         let secret = secret_with("tls", &chain(&["a.example.com"], &one), &two.serialize_pem());
-        let refused = serving(&secret, "infra/tls", None, true).unwrap_err();
+        let refused = serving(&secret, "infra/tls", None).unwrap_err();
         assert_eq!(refused.message, "tls.key isn't the key of the first certificate in tls.crt");
     }
 
@@ -284,11 +282,9 @@ pub(in crate::gatewayapi) mod tests {
         let key = KeyPair::generate().unwrap();
         let broken = "-----BEGIN CERTIFICATE-----\nAQID\n-----END CERTIFICATE-----\n";
         let secret = secret_with("tls", &format!("{}{broken}", chain(&["a.example.com"], &key)), &key.serialize_pem());
-        assert!(serving(&secret, "infra/tls", None, true).unwrap_err().message.starts_with("tls.crt can't be read"));
+        assert!(serving(&secret, "infra/tls", None).unwrap_err().message.starts_with("tls.crt can't be read"));
         let empty = secret_with("tls", "nothing", "nothing");
-        assert!(
-            serving(&empty, "infra/tls", None, true).unwrap_err().message.starts_with("tls.crt holds no certificate")
-        );
+        assert!(serving(&empty, "infra/tls", None).unwrap_err().message.starts_with("tls.crt holds no certificate"));
     }
 
     #[test]
@@ -311,8 +307,8 @@ pub(in crate::gatewayapi) mod tests {
     #[test]
     fn two_certificates_for_one_domain_need_different_keys() {
         let mut served = BTreeSet::new();
-        let first = serving(&secret("one", &["a.example.com", "a.example.com"]), "infra/one", None, true).unwrap();
-        let second = serving(&secret("two", &["b.example.com", "a.example.com"]), "infra/two", None, true).unwrap();
+        let first = serving(&secret("one", &["a.example.com", "a.example.com"]), "infra/one", None).unwrap();
+        let second = serving(&secret("two", &["b.example.com", "a.example.com"]), "infra/two", None).unwrap();
         assert_eq!(taken_domain(&first, &mut served), None);
         assert_eq!(taken_domain(&second, &mut served), Some("a.example.com"));
     }

@@ -94,6 +94,7 @@ mod tests {
     use crate::api::kubernetes::config_map::ConfigMap;
     use crate::config::Config;
     use crate::gatewayapi::engine::view::Attachments;
+    use crate::gatewayapi::secrets::certificates::tests::pem;
     use crate::resources::Resources;
 
     #[test]
@@ -107,8 +108,8 @@ mod tests {
                         "caCertificateRefs":[{"group":"","kind":"ConfigMap","name":"none"}]}}}]}}}}"#,
         )
         .unwrap();
-        let ca: ConfigMap =
-            serde_json::from_str(r#"{"metadata":{"name":"ca","namespace":"infra"},"data":{"ca.crt":"PEM"}}"#).unwrap();
+        let ca = serde_json::json!({"metadata": {"name": "ca", "namespace": "infra"}, "data": {"ca.crt": pem("ca")}});
+        let ca: ConfigMap = serde_json::from_value(ca).unwrap();
         let resources: Resources = [ca.into()].into_iter().collect();
         let (attachments, config) = (Attachments::default(), Config::default());
         let read = read(&View::new(&resources, &attachments, &config), &gateway);

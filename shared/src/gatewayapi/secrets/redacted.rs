@@ -35,6 +35,13 @@ pub fn redacted(secret: &Secret) -> Secret {
     }
 }
 
+/// The certificates, revocation lists and public keys in `text`, without anything else; `None` if there are none.
+pub fn public_blocks(text: &[u8]) -> Option<String> {
+    let mut blocks = pem_blocks::blocks(text);
+    blocks.retain(|block| PUBLIC.contains(&block.tag()));
+    (!blocks.is_empty()).then(|| pem_blocks::encode(&blocks))
+}
+
 /// The values seen so far; a value's index is its placeholder number.
 #[derive(Default)]
 struct Words<'s>(Vec<&'s [u8]>);
@@ -110,9 +117,9 @@ mod tests {
             let text = String::from_utf8(covered.data["tls.key"].0.clone()).unwrap();
             assert!(text.starts_with("-----BEGIN REDACTED PRIVATE KEY-----"), "{text}");
             assert!(key.lines().skip(1).take(1).all(|line| !text.contains(line)));
-            assert!(serving(&covered, "n/tls", None, true).unwrap_err().message.contains("taken out"));
+            assert!(serving(&covered, "n/tls", None).unwrap_err().message.contains("taken out"));
             covered.redacted = true;
-            assert_eq!(serving(&covered, "n/tls", None, true).is_ok(), is_good);
+            assert_eq!(serving(&covered, "n/tls", None).is_ok(), is_good);
         }
     }
 

@@ -75,7 +75,9 @@ pub(in crate::gatewayapi) fn entries(
     let SecretObjectReference { group, kind, name, namespace } = reference;
     let kind = kind.as_deref().unwrap_or("Secret");
     let namespace = namespace.as_deref().unwrap_or(from.namespace);
-    let to = ReferenceTo { group: group.as_deref().unwrap_or_default(), kind, namespace, name };
+    // The grant has to be for the object that is read, whatever group the reference names.
+    let group = if matches!(kind, "Secret" | "ConfigMap") { "" } else { group.as_deref().unwrap_or_default() };
+    let to = ReferenceTo { group, kind, namespace, name };
     let fault = |message: String| Diagnostic::new(FieldPath::root(), INVALID, message);
     if !permitted(view, from, to) {
         return Err(fault(format!(

@@ -70,7 +70,7 @@ pub fn changed(mut resources: Resources, before: &BTreeMap<Subject, Value>, conf
         held: &held,
         served: &Served::default(),
     };
-    let closing: BTreeSet<&WrittenId> = closings(&translation).map(|(_, closing)| &closing.policy).collect();
+    let closing: BTreeSet<&WrittenId> = closings(&translation).filter_map(|(_, closing)| closing.by.policy()).collect();
     let mut found = Vec::new();
     for object in statuses.subjects() {
         let Some(was) = before.get(&object) else { continue };
@@ -85,9 +85,15 @@ pub fn changed(mut resources: Resources, before: &BTreeMap<Subject, Value>, conf
             was.iter().any(|it| (&it.place, it.about) == (&now.place, now.about) && it.holds())
         };
         let mut words: Vec<&str> = Vec::new();
-        let is_accepted = |now: &&FlatCondition<'_>| ["Accepted", "ResolvedRefs"].contains(&now.about);
+        let is_worse = |now: &&FlatCondition<'_>| match now.about {
+            "Accepted" | "ResolvedRefs" => !now.holds() && held_before(now),
+            "PartiallyInvalid" => {
+                now.holds() && !held_before(now) && held_before(&FlatCondition { about: "Accepted", ..(*now).clone() })
+            }
+            _ => false,
+        };
         let now = told(&status, &config.controller_name);
-        for now in now.iter().filter(is_accepted).filter(|now| !now.holds() && held_before(now)) {
+        for now in now.iter().filter(is_worse) {
             if !words.contains(&now.message) {
                 words.push(now.message);
             }
@@ -99,7 +105,8 @@ pub fn changed(mut resources: Resources, before: &BTreeMap<Subject, Value>, conf
     }
     // Other controllers reject such a policy too, but leave its target open.
     for (route, closing) in closings(&translation).filter(|(route, _)| !is_http(route)) {
-        let policy = Subject::new(SubjectKind::Written(closing.policy.kind), closing.policy.key.clone());
+        let Some(policy) = closing.by.policy() else { continue };
+        let policy = Subject::new(SubjectKind::Written(policy.kind), policy.key.clone());
         let is_told = |object: &Subject| found.iter().any(|it: &Difference| it.closes && it.object == *object);
         if before.contains_key(&route) && !is_told(&policy) && !is_told(&route) {
             found.push(Difference { closes: true, object: route, words: closing.to_string() });

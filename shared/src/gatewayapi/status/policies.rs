@@ -199,7 +199,16 @@ fn is_false(conditions: &[Condition], kind: &str) -> bool {
 }
 
 fn conditions(decision: &PolicyDecision, generation: i64) -> Vec<Condition> {
-    let PolicyDecision { policy: _, ancestor: _, faults, overridden, merged, is_partial, warnings } = decision;
+    let PolicyDecision {
+        policy: _,
+        ancestor: _,
+        faults,
+        overridden,
+        merged,
+        is_partial,
+        warnings,
+        default_host_from_routes: _,
+    } = decision;
     let words = |faults: &[Diagnostic]| faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
     let mut conditions = Vec::new();
     match faults.first() {

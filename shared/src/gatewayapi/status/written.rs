@@ -38,8 +38,8 @@ pub fn not_done(resources: &Resources, translation: &Translation) -> Vec<(Writte
     // Some faults occur only at one listener.
     let parents = translation.routes.values().flat_map(|fragment| &fragment.parents);
     for closed in parents.flat_map(ParentDecision::met).flat_map(|listener| &listener.closed) {
-        let Closing { policy, field: _, covered: _, fault } = &closed.because;
-        fault.iter().for_each(|fault| tell(policy, fault.to_string()));
+        let Closing { by, field: _, covered: _, fault } = &closed.because;
+        by.policy().zip(fault.as_ref()).into_iter().for_each(|(policy, fault)| tell(policy, fault.to_string()));
     }
     let places = PolicyAncestors { resources, translation };
     // Nearly all policies are fully enforced, so compute ancestors only for the rest.

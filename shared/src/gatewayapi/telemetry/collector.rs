@@ -4,19 +4,23 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use serde_json::Value;
+
+use crate::api::backend::Backend;
 use crate::api::backend::cluster_settings::{ClusterSettings, EnvoyBackendRef};
 use crate::api::envoy_proxy::EnvoyProxy;
 use crate::api::gateway_api::gateway::Gateway;
 use crate::api::kubernetes::metadata::{Object, ObjectKey};
 use crate::api::kubernetes::service::Service;
-use crate::diagnostic::Diagnostic;
+use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::gatewayapi::backends::{self, Referrer, Target};
 use crate::gatewayapi::decision::RouteFault;
 use crate::gatewayapi::engine::view::View;
 use crate::gatewayapi::fleets::envoy_proxy::INVALID_PARAMETERS;
+use crate::gatewayapi::fleets::member::Member;
 use crate::gatewayapi::metadata::resource_metadata;
 use crate::gatewayapi::policies::cluster_settings;
-use crate::gatewayapi::reference_grants::ReferenceFrom;
+use crate::gatewayapi::reference_grants::{ReferenceFrom, ReferenceTo, permitted};
 use crate::ir::destination::{
     AppProtocol, DestinationAddressType, DestinationEndpoint, DestinationSetting, RouteDestination,
 };
@@ -30,6 +34,8 @@ pub(super) struct Collectors<'p, 'a> {
     proxy: &'p EnvoyProxy,
     key: ObjectKey,
     gateway: &'p Gateway,
+    /// The Gateway's own EnvoyProxy as written, before it is merged with its class's.
+    own: Option<&'p EnvoyProxy>,
 }
 
 /// A collector as a destination.
@@ -58,8 +64,8 @@ pub(super) fn entries(map: &BTreeMap<String, String>) -> Vec<MapEntry> {
 }
 
 impl<'p, 'a> Collectors<'p, 'a> {
-    pub(super) fn new(view: &'p View<'a>, gateway: &'p Gateway, proxy: &'p EnvoyProxy) -> Self {
-        Self { view, proxy, key: proxy.key(), gateway }
+    pub(super) fn new(view: &'p View<'a>, member: &'p Member, proxy: &'p EnvoyProxy) -> Self {
+        Self { view, proxy, key: proxy.key(), gateway: &member.gateway, own: member.own.as_deref() }
     }
 
     /// The EnvoyProxy.
@@ -91,7 +97,7 @@ impl<'p, 'a> Collectors<'p, 'a> {
             metadata: Some(Arc::new(resource_metadata(self.proxy, None))),
             ..RouteDestination::default()
         };
-        let traffic = cluster_settings::of_service(settings_of_cluster, self.view.config())
+        let traffic = cluster_settings::of_service(settings_of_cluster)
             .map_err(|fault| Diagnostic { reason: INVALID_PARAMETERS, ..fault })?;
         let traffic = traffic.filter(|traffic| **traffic != TrafficFeatures::default());
         Ok(Collector { destination, traffic, authority, setting_name })
@@ -111,8 +117,38 @@ impl<'p, 'a> Collectors<'p, 'a> {
             envoy_proxy: Some(self.proxy),
             routing_type: None,
         };
+        self.check_client_certificate(referrer.from, reference)?;
         let setting = backends::resolve(self.view, &referrer, &Target::from(reference))?;
         Ok(setting.map(with_server_name))
+    }
+
+    /// A Backend's client certificate is sent to the proxies with its private key, and the author of a Gateway's own
+    /// EnvoyProxy controls them. So such a Backend in another namespace needs a ReferenceGrant.
+    fn check_client_certificate(&self, from: ReferenceFrom<'_>, reference: &EnvoyBackendRef) -> Result<(), RouteFault> {
+        let (Some(own), Some(namespace)) = (self.own, reference.namespace.as_deref()) else { return Ok(()) };
+        let to = ReferenceTo { group: Backend::GROUP, kind: Backend::KIND, namespace, name: &reference.name };
+        let key = ObjectKey::new(namespace, &reference.name);
+        let backend = self.view.backend(&key).filter(|_| reference.kind.as_deref() == Some(Backend::KIND));
+        let has_key = backend.and_then(|it| it.spec.tls.as_ref()?.client_certificate_ref.as_ref()).is_some();
+        let is_own = || serde_json::to_value(&own.spec.telemetry).map_or(true, |it| may_name(&it, &key));
+        if !has_key || !is_own() || permitted(self.view, from, to) {
+            return Ok(());
+        }
+        let message = format!(
+            "Backend {key} has a client certificate, so a ReferenceGrant in namespace {namespace} has to let \
+             EnvoyProxies of namespace {} refer to it",
+            from.namespace
+        );
+        Err(RouteFault::reference(FieldPath::field("namespace"), INVALID_PARAMETERS, message))
+    }
+}
+
+/// Whether `settings` have a reference with the name of `object`. A merge may supply the other fields of the reference.
+fn may_name(settings: &Value, object: &ObjectKey) -> bool {
+    match settings {
+        Value::Object(fields) => fields.values().any(|value| may_name(value, object)),
+        Value::Array(items) => items.iter().any(|value| may_name(value, object)),
+        value => value.as_str() == Some(&object.name),
     }
 }
 

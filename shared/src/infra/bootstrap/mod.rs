@@ -6,6 +6,7 @@ pub mod customize;
 mod document;
 mod merge;
 mod metrics;
+pub(super) mod oidc;
 pub(super) mod options;
 pub mod telemetry;
 
@@ -91,13 +92,11 @@ fn admin_interface(address: &Value) -> Value {
 }
 
 fn layered_runtime() -> Value {
-    json!({ "layers": [{
-        "name": "global_config",
-        "static_layer": {
-            "re2.max_program_size.error_level": 4_294_967_295_u32,
-            "re2.max_program_size.warn_level": 1000,
-        },
-    }] })
+    let mut layer = Document::default();
+    oidc::RUNTIME.into_iter().for_each(|(key, value)| layer.set(key, json!(value)));
+    layer.set("re2.max_program_size.error_level", json!(u32::MAX));
+    layer.set("re2.max_program_size.warn_level", json!(1000));
+    json!({ "layers": [{ "name": "global_config", "static_layer": Value::from(layer) }] })
 }
 
 fn dynamic_resources(reconnect_seconds: Option<u32>) -> Value {

@@ -1,8 +1,9 @@
 //! What the containers of a pod have in common: environment, probes, resources, privileges.
 
+use k8s_openapi::DeepMerge as _;
 use k8s_openapi::api::core::v1::{
-    Capabilities, ContainerPort, EnvVar, EnvVarSource, HTTPGetAction, ObjectFieldSelector, Probe, ResourceRequirements,
-    SeccompProfile, SecurityContext,
+    Capabilities, ContainerPort, EnvVar, EnvVarSource, HTTPGetAction, ObjectFieldSelector, PodSecurityContext, Probe,
+    ResourceRequirements, SeccompProfile, SecurityContext,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -94,4 +95,26 @@ pub(in crate::infra) fn unprivileged() -> SecurityContext {
         seccomp_profile: Some(SeccompProfile { type_: "RuntimeDefault".to_owned(), ..SeccompProfile::default() }),
         ..SecurityContext::default()
     }
+}
+
+/// [`unprivileged`] with the fields of `written` on top. A default that contradicts a written field is left out, since
+/// Kubernetes would refuse the pod. A user or group that `pod` sets takes the place of the default.
+pub(super) fn hardened(written: Option<&SecurityContext>, pod: Option<&PodSecurityContext>) -> SecurityContext {
+    let mut context = unprivileged();
+    let Some(written) = written else { return context };
+    let mut added = written.capabilities.iter().flat_map(|capabilities| capabilities.add.iter().flatten());
+    if written.privileged == Some(true) || added.any(|name| name == "CAP_SYS_ADMIN") {
+        context.allow_privilege_escalation = None;
+    }
+    let (user, group) = pod.map(|pod| (pod.run_as_user, pod.run_as_group)).unwrap_or_default();
+    context.run_as_user = user.or(context.run_as_user);
+    context.run_as_group = group.or(context.run_as_group);
+    if written.run_as_user.or(user) == Some(0) {
+        context.run_as_non_root = None;
+    }
+    let dropped = context.capabilities.as_ref().and_then(|capabilities| capabilities.drop.clone());
+    context.merge_from(written.clone());
+    // A written list would replace `ALL`, and give back every capability that it doesn't name.
+    context.capabilities.get_or_insert_default().drop = dropped;
+    context
 }

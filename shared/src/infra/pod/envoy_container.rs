@@ -1,13 +1,13 @@
 //! The container of an Envoy.
 
-use k8s_openapi::api::core::v1::{Container, ContainerPort, Lifecycle, LifecycleHandler};
+use k8s_openapi::api::core::v1::{Container, ContainerPort, Lifecycle, LifecycleHandler, SecurityContext};
 
 use crate::api::envoy_gateway::defaults::ENVOY_PROXY_IMAGE;
 use crate::api::envoy_proxy::kubernetes_infra::KubernetesContainerSpec;
 use crate::diagnostic::Diagnostic;
 use crate::infra::bootstrap::options::{READY_PATH, READY_PORT, STATS_PORT};
 use crate::infra::fleet::Fleet;
-use crate::infra::pod::container::{environment, http_get, image, port, probe, requests, unprivileged};
+use crate::infra::pod::container::{environment, http_get, image, port, probe, requests};
 use crate::infra::pod::shutdown_container::{PORT as SHUTDOWN_PORT, READY_PATH as SHUTDOWN_READY_PATH};
 use crate::infra::pod::{arguments, volumes};
 
@@ -18,8 +18,9 @@ use crate::infra::pod::{arguments, volumes};
 pub(in crate::infra) fn container(
     fleet: &Fleet<'_>,
     said: &KubernetesContainerSpec,
+    security_context: SecurityContext,
 ) -> Result<Container, Vec<Diagnostic>> {
-    let KubernetesContainerSpec { env, resources, security_context, image: _, image_repository: _, volume_mounts } =
+    let KubernetesContainerSpec { env, resources, security_context: _, image: _, image_repository: _, volume_mounts } =
         said;
     let resources = resources.clone().unwrap_or_else(|| requests("100m", "512Mi"));
     let mut variables = environment();
@@ -33,7 +34,7 @@ pub(in crate::infra) fn container(
         args: Some(arguments::arguments(fleet, &resources)?),
         env: Some(variables),
         resources: Some(resources),
-        security_context: Some(security_context.clone().unwrap_or_else(unprivileged)),
+        security_context: Some(security_context),
         ports: Some(ports(fleet)),
         volume_mounts: Some(volumes::mounts(fleet, volume_mounts)),
         termination_message_policy: Some("File".to_owned()),

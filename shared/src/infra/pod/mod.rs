@@ -42,10 +42,11 @@ pub(super) fn template(fleet: &Fleet<'_>, said: &PodSettings<'_>) -> Result<PodT
         annotations: some_if_any(pod_annotations(fleet, &pod.annotations)),
         ..ObjectMeta::default()
     };
+    let security_context = container::hardened(container.security_context.as_ref(), pod.security_context.as_ref());
     let spec = PodSpec {
         containers: vec![
-            envoy_container::container(fleet, container)?,
-            shutdown_container::container(fleet, container.security_context.as_ref()),
+            envoy_container::container(fleet, container, security_context.clone())?,
+            shutdown_container::container(fleet, security_context),
         ],
         init_containers: list(init_containers),
         service_account_name: Some(fleet.service_account_name()),

@@ -5,7 +5,7 @@ use k8s_openapi::api::core::v1::{Container, ExecAction, Lifecycle, LifecycleHand
 use crate::api::duration::Duration;
 use crate::api::envoy_proxy::ShutdownConfig;
 use crate::infra::fleet::Fleet;
-use crate::infra::pod::container::{environment, probe, requests, unprivileged};
+use crate::infra::pod::container::{environment, probe, requests};
 
 /// The port the shutdown manager listens on.
 pub(super) const PORT: u16 = 19002;
@@ -19,7 +19,7 @@ const PROGRAM: &str = "gateway-agent";
 const READY_MARGIN_SECONDS: f64 = 10.0;
 
 /// The container of the shutdown manager.
-pub(in crate::infra) fn container(fleet: &Fleet<'_>, security_context: Option<&SecurityContext>) -> Container {
+pub(in crate::infra) fn container(fleet: &Fleet<'_>, security_context: SecurityContext) -> Container {
     let image = fleet.settings.shutdown_manager_image();
     let said = fleet.spec.shutdown.clone().unwrap_or_default();
     let Commands { manager, pre_stop } = commands(image, &said);
@@ -45,7 +45,7 @@ pub(in crate::infra) fn container(fleet: &Fleet<'_>, security_context: Option<&S
             }),
             ..Lifecycle::default()
         }),
-        security_context: Some(security_context.cloned().unwrap_or_else(unprivileged)),
+        security_context: Some(security_context),
         ..Container::default()
     }
 }

@@ -18,7 +18,7 @@ use crate::infra::pod::{as_said, list};
 use crate::infra::settings::Settings;
 
 /// The Secret with its certificate; `gateway-agent certgen` makes it.
-const CERTIFICATE_SECRET: &str = "envoy-rate-limit";
+const CERTIFICATE_SECRET: &str = crate::names::RATE_LIMIT_SECRET;
 /// Everyone may read, the owner may write.
 const MODE: i32 = 0o644;
 /// The termination grace period, in seconds.

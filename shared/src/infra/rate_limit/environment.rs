@@ -17,7 +17,7 @@ pub(super) const METRICS_FOLDER: &str = "/etc/statsd-exporter";
 /// The file with its metric name mappings.
 pub(super) const METRICS_FILE: &str = "conf.yaml";
 /// The ConfigMap with that file.
-pub(super) const METRICS_CONFIG_MAP: &str = "statsd-exporter-config";
+pub(super) const METRICS_CONFIG_MAP: &str = crate::names::RATE_LIMIT_CONFIG_MAP;
 
 /// Whether Prometheus can read its metrics.
 pub(super) fn has_metrics(asked: &EnvoyGatewayRateLimit) -> bool {

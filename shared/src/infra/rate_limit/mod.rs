@@ -30,7 +30,7 @@ use crate::infra::settings::Settings;
 use crate::merge::strategic::{AUTOSCALER, DISRUPTION_BUDGET, Shape, WORKLOAD};
 
 /// The name of the service, and its xDS node ID.
-pub const NAME: &str = "envoy-ratelimit";
+pub const NAME: &str = crate::names::RATE_LIMIT;
 /// The gRPC port that proxies call.
 pub const PORT: u16 = 8081;
 /// Where the control plane serves its configuration.

@@ -70,6 +70,9 @@ pub struct Http1Settings {
 pub struct Http10Settings {
     /// The host of requests that have none.
     pub default_host: Option<String>,
+    /// Whether that host is yet to be taken from the listener's routes. Never set in a finished IR.
+    #[serde(skip)]
+    pub host_from_routes: bool,
 }
 
 /// HTTP/2 options, of a listener or an upstream.

@@ -4,9 +4,12 @@ use serde_yaml::Value;
 
 use super::finding::Finding;
 use super::lines::Lines;
+use super::not_json;
+use super::source::Source;
 use super::typed::typed;
-use super::{Source, documents, not_json};
-use crate::api::envoy_gateway::EnvoyGateway;
+use crate::api::envoy_gateway::{EnvoyGateway, RuntimeFlag, RuntimeFlags};
+use crate::similar::similar;
+use crate::yaml::Budget;
 
 /// Extra keys, outside the EnvoyGateway API, that describe where the control plane runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -43,7 +46,7 @@ pub struct FoundConfig {
 /// What is wrong with it, with lines: not YAML, another kind, several documents, or values of the wrong type.
 pub fn config(source: &str, text: &str) -> Result<DecodedConfig, Vec<Finding>> {
     let source = Source { file: source };
-    let documents = documents(text);
+    let documents = source.documents(text, &mut Budget::of_files()).map_err(|finding| vec![finding])?;
     let [document] = documents.as_slice() else {
         let (line, message) = match documents.get(1) {
             None => (1, "the file is empty; an EnvoyGateway is expected".to_owned()),
@@ -82,16 +85,43 @@ pub(super) fn read(value: Value, finding: &dyn Fn(&str, String) -> Finding) -> R
     let unknown = typed.unknown.iter().map(|path| finding(path, super::UNKNOWN_FIELD.to_owned()));
     let unquoted = typed.unquoted.iter().map(|path| finding(path, super::UNQUOTED.to_owned()));
     let capitalized = typed.capitalized.iter().map(|path| finding(path, super::CAPITALIZED.to_owned()));
-    let warnings: Vec<_> = unknown.chain(unquoted).chain(capitalized).collect();
+    let flags = typed.result.iter().flat_map(unknown_flags).map(|(path, message)| finding(&path, message));
+    let warnings: Vec<_> = unknown.chain(unquoted).chain(capitalized).chain(flags).collect();
     match typed.result {
         Ok(config) => Ok(DecodedConfig { config, extras, warnings }),
         Err(mistake) => Err(std::iter::once(finding(&mistake.path, mistake.message)).chain(warnings).collect()),
     }
 }
 
+/// The path of each runtime flag that this version doesn't know, with a message.
+fn unknown_flags(config: &EnvoyGateway) -> Vec<(String, String)> {
+    let Some(RuntimeFlags { enabled, disabled }) = &config.runtime_flags else { return Vec::new() };
+    let mut found = Vec::new();
+    for (list, flags) in [("enabled", enabled), ("disabled", disabled)] {
+        for (index, flag) in flags.iter().enumerate() {
+            let RuntimeFlag::Other(name) = flag else { continue };
+            let meant =
+                similar(name, RuntimeFlag::NAMES.iter().copied()).first().map(|it| format!("; did you mean {it}?"));
+            let message = format!("unknown runtime flag {name:?} has no effect{}", meant.unwrap_or_default());
+            found.push((format!("runtimeFlags.{list}[{index}]"), message));
+        }
+    }
+    found
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_unknown_runtime_flag_is_reported_with_its_line() {
+        let text =
+            "runtimeFlags:\n  enabled: [XDSNameSchemeV2]\n  disabled:\n  - EnvoyProxyPatch\n  - EnvoyProxyPach\n";
+        let decoded = config("eg.yaml", text).unwrap();
+        let [warning] = decoded.warnings.as_slice() else { panic!("{:?}", decoded.warnings) };
+        assert_eq!((warning.line, warning.path.as_str()), (5, "runtimeFlags.disabled[1]"));
+        assert!(warning.message.contains("EnvoyProxyPach") && warning.message.contains("EnvoyProxyPatch"), "{warning}");
+    }
 
     #[test]
     fn a_configuration_with_extra_keys() {

@@ -2,15 +2,16 @@
 //!
 //! The API server has validated it against a schema, so nothing is corrected here: any mismatch is a fault.
 
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::typed::message_of;
+use super::typed::{message_of, with_values};
 use crate::api::any_object::AnyObject;
 use crate::api::kinds::{ObjectKind, kinds};
 use crate::api::kubernetes::metadata::Object;
 use crate::api::kubernetes::secret::Secret;
 use crate::api::written::{Document, Written, WrittenKind};
-use crate::reading::{ReadError, read};
+use crate::reading::{ReadError, read, read_noting};
 
 /// Why an object can't be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,7 +33,7 @@ macro_rules! reader {
         /// When a field is missing or its value doesn't fit its type. Messages never quote values of a Secret.
         pub fn object(kind: ObjectKind, value: &Value) -> Result<AnyObject, Fault> {
             let object = match kind {
-                $(ObjectKind::$kind => read::<crate::api::$($type)::+>(value).map(Into::into),)+
+                $(ObjectKind::$kind => with_unknown_fields::<crate::api::$($type)::+>(value),)+
                 $(ObjectKind::$written => {
                     read::<Document>(value).map(|document| document.of(WrittenKind::$written).into())
                 })+
@@ -47,6 +48,12 @@ macro_rules! reader {
     };
 }
 kinds!(reader);
+
+/// Reads a `T`, and records the fields that it doesn't have.
+fn with_unknown_fields<T: DeserializeOwned + Into<AnyObject>>(value: &Value) -> Result<AnyObject, ReadError> {
+    let (object, unknown) = read_noting::<T>(value);
+    Ok(object?.into().with_unknown_fields(with_values(value, &unknown)))
+}
 
 /// What is wrong with an object that can't be read.
 fn fault(misfit: &ReadError, kind: &str) -> Fault {

@@ -17,7 +17,7 @@ fn an_unknown_field_is_a_warning_with_its_line() {
     let decoded = manifests("r.yaml", text);
     assert_eq!(
         told(&decoded.warnings),
-        [(12, "spec.rules[0].backendRefs[0].prot", UNKNOWN_FIELD), (13, "spec.colour", UNKNOWN_FIELD)]
+        [(12, "spec.rules[0].backendRefs[0].prot", UNKNOWN_AND_CLOSING), (13, "spec.colour", UNKNOWN_AND_CLOSING)]
     );
     assert_eq!(decoded.errors, []);
     let [object] = decoded.objects.as_slice() else { panic!() };
@@ -161,7 +161,7 @@ fn an_alias_bomb_is_refused() {
         text.push_str(&format!("a{level}: &a{level} [{above}]\n"));
     }
     let decoded = manifests("bomb.yaml", &text);
-    assert!(decoded.errors[0].message.contains("repetition limit"), "{:?}", decoded.errors);
+    assert!(decoded.errors[0].message.contains("repeated more than the limit of 100 times"), "{:?}", decoded.errors);
 }
 
 #[test]
@@ -193,7 +193,10 @@ fn a_field_with_a_capital_is_read_as_what_it_means_with_a_warning() {
     let text = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: Backend\nmetadata: {name: b, namespace: n}\nspec:\n  \
                 AppProtocols: [gateway.envoyproxy.io/h2c]\n  Nonsense: 1\n";
     let decoded = manifests("b.yaml", text);
-    assert_eq!(told(&decoded.warnings), [(6, "spec.Nonsense", UNKNOWN_FIELD), (5, "spec.AppProtocols", CAPITALIZED)]);
+    assert_eq!(
+        told(&decoded.warnings),
+        [(6, "spec.Nonsense", UNKNOWN_AND_CLOSING), (5, "spec.AppProtocols", CAPITALIZED)]
+    );
     let json = decoded.objects[0].object.manifest().unwrap();
     assert_eq!(json["spec"]["appProtocols"][0], "gateway.envoyproxy.io/h2c");
 }

@@ -10,6 +10,8 @@ use crate::reading::{self, ReadError, Step, path, read_noting};
 pub(super) struct Typed<T> {
     pub(super) result: Result<T, Mistake>,
     pub(super) unknown: Vec<String>,
+    /// Those of the unknown fields that aren't empty.
+    pub(super) unread: Vec<String>,
     /// Numbers and booleans that were read as the strings their fields expect.
     pub(super) unquoted: Vec<String>,
     /// Capitalized field names that were read as their lowercase form.
@@ -36,8 +38,8 @@ impl Mistake {
 
 impl<T> Typed<T> {
     pub(super) fn map<U>(self, f: impl FnOnce(T) -> U) -> Typed<U> {
-        let Self { result, unknown, unquoted, capitalized, doubt } = self;
-        Typed { result: result.map(f), unknown, unquoted, capitalized, doubt }
+        let Self { result, unknown, unread, unquoted, capitalized, doubt } = self;
+        Typed { result: result.map(f), unknown, unread, unquoted, capitalized, doubt }
     }
 }
 
@@ -54,10 +56,10 @@ pub(super) fn typed<T: DeserializeOwned>(mut value: Value) -> Typed<T> {
 
 /// Reads an object of a kind that is kept as written. Its type `T` is only used to validate it.
 pub(super) fn written<T: DeserializeOwned>(kind: WrittenKind, mut value: Value) -> Typed<Written> {
-    let Typed { result, unknown, unquoted, capitalized, doubt: _ } = put_right::<T>(&mut value);
+    let Typed { result, unknown, unread, unquoted, capitalized, doubt: _ } = put_right::<T>(&mut value);
     let document = reading::read::<Document>(&value);
     let written = document.map(|document| document.of(kind)).map_err(Mistake::of);
-    Typed { doubt: result.err().filter(|_| written.is_ok()), result: written, unknown, unquoted, capitalized }
+    Typed { doubt: result.err().filter(|_| written.is_ok()), result: written, unknown, unread, unquoted, capitalized }
 }
 
 /// Reads a `T` from `value`, correcting common mistakes in place.
@@ -81,9 +83,24 @@ fn put_right<T: DeserializeOwned>(value: &mut Value) -> Typed<T> {
             capitalized.extend(lowered);
             continue;
         }
+        let unread = with_values(value, &unknown);
         let unknown = unknown.iter().map(|steps| path(steps)).collect();
-        return Typed { result, unknown, unquoted, capitalized, doubt: None };
+        return Typed { result, unknown, unread, unquoted, capitalized, doubt: None };
     }
+}
+
+/// The paths of those `fields` of `object` that ask for something. `null` and an empty list of filters don't; another
+/// empty value may mean that nothing is allowed.
+pub(super) fn with_values(object: &Value, fields: &[Vec<Step>]) -> Vec<String> {
+    let is_set = |steps: &&Vec<Step>| {
+        let value = steps.iter().try_fold(object, |value, step| match step {
+            Step::Field(name) => value.get(name),
+            Step::Item(index) => value.get(*index),
+        });
+        let is_filters = matches!(steps.last(), Some(Step::Field(name)) if name == "filters");
+        !value.is_some_and(|it| it.is_null() || is_filters && it.as_array().is_some_and(Vec::is_empty))
+    };
+    fields.iter().filter(is_set).map(|steps| path(steps)).collect()
 }
 
 /// The result of one attempt to decode a value.

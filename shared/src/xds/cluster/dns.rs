@@ -1,10 +1,13 @@
 //! Clusters whose endpoints come from DNS: configured hostnames, or the host of each request.
 
+use std::net::IpAddr;
+
 use crate::api::backend::dns::DnsLookupFamily as ApiLookupFamily;
 use crate::api::duration::Duration;
 use crate::api::envoy_proxy::IpFamily;
 use crate::ir::destination::DestinationSetting;
 use crate::ir::traffic::connection::Dns;
+use crate::values::local_address;
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::cluster::cluster::{ClusterDiscoveryType, CustomClusterType, DnsLookupFamily};
 use crate::xds::message::pb::cncf::core::v3::CidrRange;
@@ -74,13 +77,13 @@ pub(super) fn dns_cluster(family: DnsLookupFamily, dns: Option<&Dns>) -> Cluster
 pub(in crate::xds) fn dynamic_resolver(
     ip_family: Option<IpFamily>,
     dns: Option<&Dns>,
-    strict: bool,
+    protected: bool,
 ) -> ClusterDiscoveryType {
     custom(
         "envoy.clusters.dynamic_forward_proxy",
         pack(&ClusterConfig {
             cluster_implementation_specifier: Some(ClusterImplementationSpecifier::DnsCacheConfig(cache(
-                ip_family, dns, strict,
+                ip_family, dns, protected,
             ))),
             ..ClusterConfig::default()
         }),
@@ -91,24 +94,23 @@ fn custom(name: &str, config: crate::xds::message::pb::wkt::Any) -> ClusterDisco
     ClusterDiscoveryType::ClusterType(CustomClusterType { name: name.to_owned(), typed_config: Some(config) })
 }
 
-/// Loopback address ranges, including the IPv4-mapped IPv6 ones.
-const LOOPBACK: [(&str, u32); 5] =
-    [("127.0.0.0", 8), ("0.0.0.0", 8), ("::", 127), ("::ffff:127.0.0.0", 104), ("::ffff:0.0.0.0", 104)];
-
-/// The DNS cache config. Its name includes every setting that distinguishes caches, so that equal ones are shared. A
-/// `strict` cache filters out loopback addresses, where the admin interface listens: no list of hostnames covers all
-/// that resolve to them.
-pub(in crate::xds) fn cache(ip_family: Option<IpFamily>, dns: Option<&Dns>, strict: bool) -> DnsCacheConfig {
+/// The DNS cache config. Its name includes every setting that distinguishes caches, so that equal ones are shared. Envoy
+/// rejects two caches with one name and different settings, so a change of the ranges needs a new suffix.
+///
+/// A `protected` cache filters the resolved addresses, since no list of hostnames covers all that resolve to them.
+pub(in crate::xds) fn cache(ip_family: Option<IpFamily>, dns: Option<&Dns>, protected: bool) -> DnsCacheConfig {
     let family = lookup_family(ip_family, dns);
     let refresh =
         dns.and_then(|dns| dns.dns_refresh_rate).filter(|rate| *rate > Duration::ZERO).unwrap_or(DEFAULT_REFRESH);
     let suffix = dns.map(|dns| dns.name.as_str()).filter(|name| !name.is_empty()).unwrap_or("default");
-    let guarded = if strict { "-no-loopback" } else { "" };
-    let range =
-        |(address, bits): (&str, u32)| CidrRange { address_prefix: address.to_owned(), prefix_len: Some(uint32(bits)) };
+    let guarded = if protected { "-protected" } else { "" };
+    let range = |(address, bits): (IpAddr, u32)| CidrRange {
+        address_prefix: address.to_string(),
+        prefix_len: Some(uint32(bits)),
+    };
     DnsCacheConfig {
-        resolved_address_filter: strict
-            .then(|| AddressMatcher { ranges: LOOPBACK.map(range).into(), invert_match: false }),
+        resolved_address_filter: protected
+            .then(|| AddressMatcher { ranges: local_address::ranges().map(range).collect(), invert_match: false }),
         name: format!(
             "envoy-gateway-dfp-cache-{}-{}ms-{suffix}{guarded}",
             family.as_str_name().to_lowercase(),

@@ -62,10 +62,10 @@ impl ExternalService<'_> {
     }
 
     /// Adds its cluster with endpoints and secrets.
-    pub(in crate::xds) fn add_to(&self, resources: &mut Resources, strict: bool) -> Result<(), Invalid> {
+    pub(in crate::xds) fn add_to(&self, resources: &mut Resources) -> Result<(), Invalid> {
         let traffic = Traffic::of(self.traffic.map(|traffic| &traffic.cluster));
         if let Some(destination) = self.own_destination() {
-            return add_cluster(&ClusterSource { traffic, strict, ..ClusterSource::of(destination) }, resources);
+            return add_cluster(&ClusterSource { traffic, ..ClusterSource::of(destination) }, resources);
         }
         let server = Server::of(self.url)?;
         let name = server.cluster_name();
@@ -77,12 +77,11 @@ impl ExternalService<'_> {
             ..DestinationSetting::default()
         }];
         let endpoint_type = if server.is_name() { EndpointType::Dns } else { EndpointType::Static };
-        let socket = server.tls.then(|| public_socket(&server.host, strict));
+        let socket = server.tls.then(|| public_socket(&server.host));
         add_cluster(
             &ClusterSource {
                 traffic,
                 endpoint_type,
-                strict,
                 transport_socket: socket.as_ref(),
                 ..ClusterSource::new(&name, &settings)
             },
@@ -117,8 +116,15 @@ impl Server {
         Ok(Self { host: host.ok_or_else(wrong)?.to_owned(), port: port.into(), tls })
     }
 
+    /// Envoy Gateway's name for the cluster, which all policies with this server share. A URL that would take the name
+    /// of another server's cluster, or make that cluster plain text, gets a name of its own.
     fn cluster_name(&self) -> String {
-        format!("{}_{}", self.host.replace('.', "_"), self.port)
+        let Self { host, port, tls } = self;
+        let name = format!("{}_{port}", host.replace('.', "_"));
+        if host.contains('_') || (*tls, *port) == (false, 443) || (*tls, *port) == (true, 80) {
+            return format!("{name}~{}", crate::names::hash(format!("{tls} {host}").as_bytes(), 8));
+        }
+        name
     }
 
     fn is_name(&self) -> bool {
@@ -138,6 +144,9 @@ mod tests {
     fn a_url_names_its_server() {
         assert_eq!(cluster("https://keys.example.com/jwks.json").as_deref(), Some("keys_example_com_443"));
         assert_eq!(cluster("http://[2001:db8::1]:8080/keys").as_deref(), Some("2001:db8::1_8080"));
+        for other in ["http://keys.example.com:443/", "https://keys_example.com/"] {
+            assert_ne!(cluster(other), cluster("https://keys.example.com/"), "{other}");
+        }
         assert_eq!(cluster("ftp://example.com/"), None);
         assert_eq!(cluster("/keys"), None);
     }

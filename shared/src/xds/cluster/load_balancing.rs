@@ -36,12 +36,11 @@ static DEFAULT: LazyLock<LoadBalancingPolicy> = LazyLock::new(|| {
 
 const LEAST_REQUEST: &str = "least_request";
 
-/// The load balancing policy of a cluster; `None` if the IR has a load balancer without an algorithm. If `strict`,
-/// backend weights apply with every algorithm.
+/// The load balancing policy of a cluster; `None` if the IR has a load balancer without an algorithm. Backend weights
+/// apply with every algorithm.
 pub(super) fn load_balancing(
     balancer: Option<&LoadBalancer>,
     settings: &[DestinationSetting],
-    strict: bool,
 ) -> Option<LoadBalancingPolicy> {
     let near = balancer.and_then(|balancer| balancer.prefer_local.as_ref()).or(if let [only] = settings {
         only.prefer_local.as_deref()
@@ -58,9 +57,9 @@ pub(super) fn load_balancing(
         });
     };
     // Each backend is a locality, and so is each zone.
-    let has_weights = (strict && settings.len() > 1) || !balancer.weighted_zones.is_empty();
+    let has_weights = settings.len() > 1 || !balancer.weighted_zones.is_empty();
     if let Some(source) = &balancer.endpoint_override {
-        let fallback = (strict && has_weights).then(|| chosen(balancer, localities(near), has_weights)).flatten();
+        let fallback = has_weights.then(|| chosen(balancer, localities(near), has_weights)).flatten();
         return Some(endpoint_override(source, balancer, fallback));
     }
     chosen(balancer, localities(near), has_weights)

@@ -54,11 +54,11 @@ const DEFAULT_PANIC_THRESHOLD: u32 = 50;
 /// The field number of `Cluster.load_assignment`.
 const LOAD_ASSIGNMENT: u32 = 33;
 
-/// Adds the cluster, its endpoints and its secrets. If any of them is invalid, strict mode adds an empty cluster
-/// instead, so that references to it still resolve. Envoy Gateway adds none.
+/// Adds the cluster, its endpoints and its secrets. If any of them is invalid, adds an empty cluster instead, so
+/// that references to it still resolve.
 pub(super) fn add_cluster(source: &ClusterSource<'_>, resources: &mut Resources) -> Result<(), Invalid> {
     let made = add_whole(source, resources);
-    if source.strict && !source.name.is_empty() && !resources.has(ResourceType::Cluster, source.name) {
+    if !source.name.is_empty() && !resources.has(ResourceType::Cluster, source.name) {
         resources.cluster(&empty::cluster(source.name));
     }
     made
@@ -118,7 +118,9 @@ fn build(source: &ClusterSource<'_>) -> Result<(Cluster, Option<super::message::
         .map(|options| (protocol_options::KEY.to_owned(), options));
     let family = dns::lookup_family(source.ip_family, traffic.dns);
     let (discovery, eds_cluster_config) = match source.endpoint_type {
-        EndpointType::DynamicResolver => (dns::dynamic_resolver(source.ip_family, traffic.dns, source.strict), None),
+        EndpointType::DynamicResolver => {
+            (dns::dynamic_resolver(source.ip_family, traffic.dns, source.dynamic_resolver_protection), None)
+        }
         EndpointType::Dns => (dns::dns_cluster(family, traffic.dns), None),
         EndpointType::Static => (
             ClusterDiscoveryType::Type(cluster::DiscoveryType::Eds.into()),
@@ -131,7 +133,7 @@ fn build(source: &ClusterSource<'_>) -> Result<(Cluster, Option<super::message::
     let balancing = if source.endpoint_type == EndpointType::DynamicResolver {
         Some(cluster_provided())
     } else {
-        load_balancing(traffic.load_balancer, source.settings, source.strict)
+        load_balancing(traffic.load_balancer, source.settings)
     };
     let cluster = Cluster {
         name: source.name.to_owned(),
@@ -169,8 +171,7 @@ fn build(source: &ClusterSource<'_>) -> Result<(Cluster, Option<super::message::
             .health_check
             .and_then(|check| check.active.as_ref())
             .map(|active| {
-                let settings = if source.strict { source.settings } else { &[] };
-                health_check(active, &checked_host(source.hostname, settings), source.health_check_log)
+                health_check(active, &checked_host(source.hostname, source.settings), source.health_check_log)
             })
             .into_iter()
             .collect(),
@@ -197,7 +198,7 @@ fn needs(source: &ClusterSource<'_>) -> Needs {
     let http2 = settings.iter().any(DestinationSetting::speaks_http2);
     // When Envoy negotiates the version, it treats an empty ALPN list as unset and offers both versions.
     let mut lists = settings.iter().filter_map(|setting| setting.tls.as_ref()?.tls.alpn_protocols.as_ref());
-    let without_alpn = source.strict && negotiation && !http2 && lists.any(Vec::is_empty);
+    let without_alpn = negotiation && !http2 && lists.any(Vec::is_empty);
     Needs {
         negotiation,
         http2,
@@ -219,7 +220,7 @@ fn transport_sockets(source: &ClusterSource<'_>, needs: Needs) -> (Option<Transp
     for (index, setting) in source.settings.iter().enumerate() {
         let Some(tls) = setting.tls.as_deref() else { continue };
         let mut tls = Cow::Borrowed(tls);
-        if source.strict && needs.http1_only && !source.use_client_protocol {
+        if needs.http1_only && !source.use_client_protocol {
             // Don't offer h2: a backend that accepted it would still be sent HTTP/1.1.
             tls.to_mut().tls.alpn_protocols.iter_mut().for_each(|offered| offered.retain(|name| name != "h2"));
         }

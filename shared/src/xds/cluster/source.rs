@@ -82,9 +82,8 @@ pub(in crate::xds) struct ClusterSource<'a> {
     pub(in crate::xds) transport_socket: Option<&'a TransportSocket>,
     /// Whether a route sends requests here, in which case the route's own options apply.
     pub(in crate::xds) of_route: bool,
-    /// Whether to fix Envoy Gateway's bugs rather than reproduce them
-    /// ([`Config::strict`](crate::config::Config::strict)).
-    pub(in crate::xds) strict: bool,
+    /// Whether a dynamic resolver filters out loopback and cloud metadata addresses.
+    pub(in crate::xds) dynamic_resolver_protection: bool,
 }
 
 impl<'a> ClusterSource<'a> {
@@ -105,7 +104,7 @@ impl<'a> ClusterSource<'a> {
             stat_name: None,
             transport_socket: None,
             of_route: false,
-            strict: true,
+            dynamic_resolver_protection: true,
         }
     }
 

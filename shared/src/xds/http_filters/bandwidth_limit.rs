@@ -1,8 +1,9 @@
 //! Bandwidth limits. A filter supports only one limit, so each direction has its own filter.
 
+use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::traffic::bandwidth_limit::{BandwidthLimit, BandwidthLimitConfig};
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::extensions::filters::http::bandwidth_limit::v3::BandwidthLimit as EnvoyBandwidthLimit;
@@ -31,7 +32,7 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
     Ok(filters.map(|name| kind::disabled(name, &off)).collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     let Some(BandwidthLimit { request, response }) = limit(source) else { return };
     for (name, mode, limit) in [(REQUEST, EnableMode::Request, request), (RESPONSE, EnableMode::Response, response)] {
         if let Some(limit) = limit {

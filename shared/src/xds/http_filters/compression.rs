@@ -1,9 +1,10 @@
 //! Compressed responses: one filter for each algorithm, off until a route turns it on.
 
 use crate::api::backend_traffic_policy::compression::CompressorType;
+use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::traffic::compression::Compression;
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::extensions::compression::brotli::compressor::v3::Brotli;
@@ -35,7 +36,7 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
     Ok(filters)
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     let compressions = compressions(source);
     let config = CompressorPerRoute {
         r#override: Some(Override::Overrides(CompressorOverrides {

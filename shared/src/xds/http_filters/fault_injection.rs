@@ -1,8 +1,9 @@
 //! Fault injection. The listener's filter does nothing by itself; delays and aborts are configured per route.
 
+use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::traffic::fault_injection::{FaultInjection, FaultInjectionAbort, FaultInjectionDelay};
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::extensions::filters::common::fault::v3::FaultDelay;
@@ -23,7 +24,7 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
     Ok(wanted.then(|| kind::filter(NAME, &HttpFault::default())).into_iter().collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     let Some(FaultInjection { delay, abort }) = injection(source) else { return };
     if delay.is_some() || abort.is_some() {
         let config = HttpFault {

@@ -22,7 +22,7 @@ pub(in crate::xds) struct Kind {
     /// Builds the filters that a listener needs.
     pub(super) chain: Chain,
     /// Adds the per-route config.
-    pub(super) route: fn(&mut Route, &HttpRoute, RouteOptions<'_>),
+    pub(super) route: fn(&mut Route, &HttpRoute, &HttpListener),
     /// Checks that the per-route config can be built. A route that fails the check is closed.
     pub(super) fault: fn(&HttpRoute, &HttpListener) -> Result<(), Invalid>,
     /// Whether a policy can list several. Their names then end with their index, which is the order they run in.
@@ -36,14 +36,6 @@ impl Kind {
     pub(in crate::xds) const fn new(name: &'static str, chain: Chain) -> Self {
         Self { name, chain, route: |_, _, _| {}, fault: |_, _| Ok(()), numbered: false, does: "" }
     }
-}
-
-/// What a per-route config depends on besides its route.
-#[derive(Clone, Copy)]
-pub(super) struct RouteOptions<'a> {
-    pub(super) listener: &'a HttpListener,
-    /// [`Config::strict`](crate::config::Config::strict).
-    pub(super) strict: bool,
 }
 
 /// A filter that runs for every route.

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use prost::Name as _;
 
-use self::kind::{Kind, RouteOptions};
+use self::kind::Kind;
 use super::listener::header_mutation;
 use super::listener::source::{ChainListener, HcmSource};
 use super::message::encode::encode;
@@ -115,9 +115,9 @@ pub(super) fn http_filters(source: &HcmSource<'_>) -> Result<Vec<HttpFilter>, In
 }
 
 /// Adds a route's per-route config for every kind of filter.
-pub(super) fn configure_route(route: &mut Route, source: &HttpRoute, listener: &HttpListener, strict: bool) {
+pub(super) fn configure_route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
     for kind in ORDER {
-        (kind.route)(route, source, RouteOptions { listener, strict });
+        (kind.route)(route, source, listener);
     }
 }
 

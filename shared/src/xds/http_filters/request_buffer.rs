@@ -4,7 +4,7 @@ use crate::api::kubernetes::quantity::Quantity;
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::traffic::request_buffer::RequestBuffer;
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::extensions::filters::http::buffer::v3::buffer_per_route::Override;
@@ -24,7 +24,7 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
     Ok(first.map(|buffer| kind::disabled(NAME, &buffer)).into_iter().collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if let Some(Ok(buffer)) = buffer(source) {
         let config = BufferPerRoute { r#override: Some(Override::Buffer(buffer)) };
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));

@@ -9,7 +9,7 @@ use crate::ir::route::string_match::StringMatch;
 use crate::ir::traffic::response_override::{
     CustomResponseMatch, ResponseOverride, ResponseOverrideRule, StatusCodeMatch, StatusCodeRange,
 };
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::cel::{CelMatcher, HttpAttributesCelMatchInput};
 use crate::xds::message::encode::pack;
@@ -57,7 +57,7 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
     Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if let Some(one) = overridden(source) {
         kind::enable(route, filter_name(one));
     }

@@ -1,9 +1,10 @@
 //! Session persistence. The filter is disabled by default; each route that uses it sets its own options.
 
+use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::route::session_persistence::SessionPersistence;
 use crate::ir::route::string_match::StringMatch;
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::TypedExtensionConfig;
@@ -29,7 +30,7 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
     Ok(first.map(|session| kind::disabled(NAME, &session)).into_iter().collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if let Some(session) = session(source) {
         let config = StatefulSessionPerRoute { r#override: Some(Override::StatefulSession(session)) };
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));

@@ -43,11 +43,7 @@ pub(super) fn add_http_chain(listener: &mut Listener, source: &HcmSource<'_>, qu
     };
     match &http.tls {
         Some(tls) => {
-            chain.transport_socket = Some(if quic {
-                quic_socket(tls)
-            } else {
-                downstream_socket(tls, alpn(tls, http.tls_overlaps && !source.options.strict))
-            });
+            chain.transport_socket = Some(if quic { quic_socket(tls) } else { downstream_socket(tls, alpn(tls)) });
             add_chain_for_names(listener, chain, &http.hostnames, &tls.fingerprints);
         }
         None => listener.default_filter_chain = Some(chain),

@@ -34,7 +34,7 @@ pub(super) fn connection_manager(source: &HcmSource<'_>, quic: bool) -> Result<H
     let detection = original_ip_detection(listener.client_ip_detection.as_ref())?;
     // Strip geolocation headers from requests, or a client could spoof them when its address isn't in the database.
     let routes = source.listeners.iter().flat_map(|chained| &chained.routes).copied();
-    let location_headers = if source.options.strict { geo_ip::headers(routes) } else { Vec::new() };
+    let location_headers = geo_ip::headers(routes);
     let mut manager = HttpConnectionManager {
         access_log: access_logs(source.access_log, Place::Route)?,
         codec_type: if quic { CodecType::Http3 } else { CodecType::Auto }.into(),

@@ -109,7 +109,7 @@ pub(in crate::xds) fn sockets<'a>(
         access_log: ir.access_log.as_ref(),
         metrics: ir.metrics.as_ref(),
         health_check_log: ir.health_check_log.as_ref(),
-        strict: options.strict,
+        dynamic_resolver_protection: options.dynamic_resolver_protection,
     };
     // Listeners without routes come last: whether they need a chain depends on all the others.
     let (idle, serving): (Vec<&TcpListener>, Vec<_>) = port.tcp.iter().partition(|listener| listener.routes.is_empty());

@@ -47,7 +47,7 @@ pub(in crate::xds) struct TcpContext<'a> {
     pub(in crate::xds) access_log: Option<&'a AccessLog>,
     pub(in crate::xds) metrics: Option<&'a Metrics>,
     pub(in crate::xds) health_check_log: Option<&'a ProxyHealthCheckLog>,
-    pub(in crate::xds) strict: bool,
+    pub(in crate::xds) dynamic_resolver_protection: bool,
 }
 
 /// Adds the filter chains of `source` to the shared Envoy listener. Envoy rejects a listener without chains, so a
@@ -151,7 +151,7 @@ fn cluster_source<'a>(
         metrics: context.metrics,
         health_check_log: context.health_check_log,
         of_route: true,
-        strict: context.strict,
+        dynamic_resolver_protection: context.dynamic_resolver_protection,
         ..ClusterSource::of(destination)
     }
 }
@@ -183,7 +183,7 @@ fn add_chain(
     filters.extend(connection_limit(&stat_prefix, source.connection.as_ref()));
     if by_server_name {
         filters.push(deny_loopback(&stat_prefix));
-        filters.push(resolve_server_name(route, context.strict));
+        filters.push(resolve_server_name(route, context.dynamic_resolver_protection));
     }
     if let Some(authorization) = &route.authorization {
         let matcher = Some(rules_of_connections(authorization)?);
@@ -205,7 +205,7 @@ fn add_chain(
     let chain = FilterChain {
         name: route.name.clone(),
         filters,
-        transport_socket: terminate.map(|tls| downstream_socket(tls, alpn(tls, false))),
+        transport_socket: terminate.map(|tls| downstream_socket(tls, alpn(tls))),
         transport_socket_connect_timeout: timeout.and_then(|timeout| timeout.tls_handshake_timeout).map(duration),
         ..FilterChain::default()
     };
@@ -231,11 +231,11 @@ fn hash_policy_of(balancer: Option<&LoadBalancer>) -> Vec<HashPolicy> {
 
 /// The filter that resolves the SNI. It shares the DNS cache of the route's cluster, which has no IP family for TCP
 /// routes.
-fn resolve_server_name(route: &TcpRoute, strict: bool) -> Filter {
+fn resolve_server_name(route: &TcpRoute, protected: bool) -> Filter {
     network_filter(
         "envoy.filters.network.sni_dynamic_forward_proxy",
         &FilterConfig {
-            dns_cache_config: Some(cache(None, route.dns.as_ref(), strict)),
+            dns_cache_config: Some(cache(None, route.dns.as_ref(), protected)),
             port_specifier: Some(filter_config::PortSpecifier::PortValue(PASSTHROUGH_PORT)),
             ..FilterConfig::default()
         },

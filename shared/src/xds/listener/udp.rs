@@ -34,7 +34,6 @@ pub(in crate::xds) fn add_udp(
                 traffic: Traffic { load_balancer: load_balancer.as_ref(), dns: dns.as_ref(), ..Traffic::default() },
                 metrics: context.metrics,
                 of_route: true,
-                strict: context.strict,
                 ..ClusterSource::of(destination)
             };
             if needs_own_cluster(destination)

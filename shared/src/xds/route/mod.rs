@@ -43,7 +43,6 @@ pub(super) fn envoy_route(
     shared: &SharedClusters,
     alt_svc: Option<&HeaderValueOption>,
     closed: bool,
-    strict: bool,
 ) -> Result<Route, Invalid> {
     let named = Route { name: source.name.to_string(), r#match: Some(route_match(source)?), ..Route::default() };
     if closed {
@@ -65,7 +64,7 @@ pub(super) fn envoy_route(
         ..named
     };
     made.response_headers_to_add.extend(alt_svc.cloned());
-    configure_route(&mut made, source, listener, strict);
+    configure_route(&mut made, source, listener);
     Ok(made)
 }
 

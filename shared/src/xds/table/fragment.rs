@@ -35,7 +35,7 @@ pub(in crate::xds) struct RouteContext<'a> {
     pub(in crate::xds) listener: &'a HttpListener,
     pub(in crate::xds) alt_svc: Option<&'a HeaderValueOption>,
     pub(in crate::xds) metrics: Option<&'a Metrics>,
-    pub(in crate::xds) strict: bool,
+    pub(in crate::xds) dynamic_resolver_protection: bool,
     pub(in crate::xds) health_check_log: Option<&'a ProxyHealthCheckLog>,
     pub(in crate::xds) shared: &'a SharedClusters,
     /// Internal geolocation headers, removed before requests reach a backend.
@@ -58,7 +58,7 @@ pub(in crate::xds) struct Fragment {
 pub(in crate::xds) fn fragment(source: &HttpRoute, context: &RouteContext<'_>) -> Fragment {
     let mut resources = Resources::default();
     let mut faults = faults(source, context.listener);
-    faults.extend(add_services(source, context.strict, &mut resources).err());
+    faults.extend(add_services(source, &mut resources).err());
     faults.extend(resources.take_refused());
     // All routes of a listener share its filters, so one invalid route must not break them for the others.
     if faults.is_empty() && concerns_chain(source) {
@@ -89,17 +89,14 @@ pub(in crate::xds) fn fragment(source: &HttpRoute, context: &RouteContext<'_>) -
     }
     let known = faults.len();
     faults.extend(resources.take_refused());
-    // Envoy Gateway lets a route refer to clusters that can't be built; strict mode closes the route.
-    if context.strict {
-        faults.append(&mut unmade);
-    }
+    // A route must not refer to a cluster that can't be built.
+    faults.extend(unmade);
     if faults.len() > known && route.is_ok() {
         route = closed(source, context);
     }
     // A closed route needs no filters.
     let concerns_chain = faults.is_empty() && concerns_chain(source);
-    let closing = faults.into_iter().map(|fault| closed_problem(&source.name, fault));
-    let mut problems: Vec<Problem> = closing.chain(unmade.into_iter().map(|it| it.of(&source.name))).collect();
+    let mut problems: Vec<Problem> = faults.into_iter().map(|fault| closed_problem(&source.name, fault)).collect();
     let route = route.map_err(|invalid| problems.push(invalid.of(&source.name))).ok().map(Bytes::from);
     Fragment {
         route,
@@ -111,7 +108,7 @@ pub(in crate::xds) fn fragment(source: &HttpRoute, context: &RouteContext<'_>) -
 
 /// The encoded route; one that is `closed` answers 500.
 fn encoded(source: &HttpRoute, context: &RouteContext<'_>, closed: bool) -> Result<Box<[u8]>, Invalid> {
-    let mut route = envoy_route(source, context.listener, context.shared, context.alt_svc, closed, context.strict)?;
+    let mut route = envoy_route(source, context.listener, context.shared, context.alt_svc, closed)?;
     route.request_headers_to_remove.extend(context.location_headers.iter().map(|name| (*name).to_owned()));
     Ok(with_metadata(encode(&route), Holder::Route, source.metadata.as_deref()).into_boxed_slice())
 }
@@ -129,20 +126,20 @@ fn refused(route: &[u8]) -> Option<Invalid> {
 }
 
 /// Adds the services and secrets that filters of `source` need.
-fn add_services(source: &HttpRoute, strict: bool, resources: &mut Resources) -> Result<(), Invalid> {
+fn add_services(source: &HttpRoute, resources: &mut Resources) -> Result<(), Invalid> {
     for service in ext_proc::services(source).chain(dynamic_module::services(source)) {
-        service.add_to(resources, strict)?;
+        service.add_to(resources)?;
     }
     let Some(security) = source.security.as_deref() else { return Ok(()) };
     // If several services share a server, the first one's settings apply to its cluster.
     if let Some(service) = security.ext_auth.as_deref().and_then(ext_auth::service) {
-        service.add_to(resources, strict)?;
+        service.add_to(resources)?;
     }
     for server in security.jwt.iter().flat_map(|tokens| jwt::services(tokens)) {
-        server.add_to(resources, strict)?;
+        server.add_to(resources)?;
     }
     if let Some(login) = security.oidc.as_deref() {
-        oidc::service(login).add_to(resources, strict)?;
+        oidc::service(login).add_to(resources)?;
         for secret in secrets::of_login(login) {
             resources.secret(secret);
         }
@@ -171,7 +168,7 @@ fn add_destination(
         ip_family: ip_family(&destination.settings),
         stat_name: destination.stat_name.as_deref(),
         of_route: true,
-        strict: context.strict,
+        dynamic_resolver_protection: context.dynamic_resolver_protection,
         ..ClusterSource::of(destination)
     };
     let splits = source.needs_cluster_per_setting() || !destination.backend_cluster_refs.is_empty();
@@ -220,7 +217,7 @@ mod tests {
             listener: &HttpListener::default(),
             alt_svc: None,
             metrics: None,
-            strict: true,
+            dynamic_resolver_protection: true,
             health_check_log: None,
             shared: &SharedClusters::new(),
             location_headers: &[],

@@ -37,14 +37,9 @@ pub(in crate::xds) fn quic_socket(source: &TlsConfig) -> TransportSocket {
     }
 }
 
-/// The ALPN protocols. If the IR sets none, the default is h2 and HTTP/1.1, or only HTTP/1.1 if certificates overlap
-/// and misdirected requests for the other listener's hosts don't get a 421 (GEP-3567).
-pub(in crate::xds) fn alpn(source: &TlsConfig, overlaps: bool) -> Vec<String> {
-    if let Some(protocols) = &source.alpn_protocols {
-        return protocols.clone();
-    }
-    let protocols: &[&str] = if overlaps { &["http/1.1"] } else { &["h2", "http/1.1"] };
-    protocols.iter().map(|protocol| (*protocol).to_owned()).collect()
+/// The ALPN protocols. If the IR sets none, the default is h2 and HTTP/1.1.
+pub(in crate::xds) fn alpn(source: &TlsConfig) -> Vec<String> {
+    source.alpn_protocols.clone().unwrap_or_else(|| vec!["h2".to_owned(), "http/1.1".to_owned()])
 }
 
 fn context(source: &TlsConfig, alpn_protocols: Vec<String>) -> DownstreamTlsContext {

@@ -32,12 +32,12 @@ pub(in crate::xds) fn placeholder_socket() -> TransportSocket {
     PLACEHOLDER.clone()
 }
 
-/// The transport socket for a public server, whose certificate is verified against the system CA bundle. If
-/// `strict`, it also has to be a certificate for `server`; Envoy doesn't check that by itself.
-pub(in crate::xds) fn public_socket(server: &str, strict: bool) -> TransportSocket {
+/// The transport socket for a public server, whose certificate is verified against the system CA bundle. It
+/// also has to be a certificate for `server`; Envoy doesn't check that by itself.
+pub(in crate::xds) fn public_socket(server: &str) -> TransportSocket {
     let kind = if server.parse::<IpAddr>().is_ok() { SanType::IpAddress } else { SanType::Dns };
     let trust = CertificateValidationContext {
-        match_typed_subject_alt_names: strict.then(|| name_matcher(kind, server)).into_iter().collect(),
+        match_typed_subject_alt_names: vec![name_matcher(kind, server)],
         ..system_trust()
     };
     let context = UpstreamTlsContext {
@@ -173,8 +173,7 @@ mod tests {
     #[test]
     fn a_public_server_has_to_show_a_certificate_for_its_own_name() {
         for (server, kind) in [("keys.example.com", SanType::Dns), ("192.0.2.1", SanType::IpAddress)] {
-            let Some(transport_socket::ConfigType::TypedConfig(config)) = public_socket(server, true).config_type
-            else {
+            let Some(transport_socket::ConfigType::TypedConfig(config)) = public_socket(server).config_type else {
                 panic!("no TLS")
             };
             let context: UpstreamTlsContext = prost::Message::decode(&*config.value).unwrap();

@@ -76,7 +76,7 @@ impl Target {
         let around =
             decode::manifests("around", &file(&[GATEWAY, &route, &service("shop", "cart", &[("10.0.0.1", 80)])]));
         let around = around.objects.into_iter().map(|decoded| decoded.object).collect();
-        let config = Config { serving: true, strict: true, envoy_patch_policy_enabled: true, ..Config::default() };
+        let config = Config { envoy_patch_policy_enabled: true, ..Config::default() };
         let good = good(parser).into_iter().map(|(field, text)| Input { field, bytes: text.into() }).collect();
         let target = Self { parser, around, config, good, kept: Vec::new() };
         for input in &target.good {

@@ -23,6 +23,8 @@ pub struct PolicyDecision {
     pub is_partial: bool,
     /// Warnings about an accepted policy. Their reasons are those of the `Warning` condition.
     pub warnings: Vec<Diagnostic>,
+    /// The IR names of the listeners where `http10.useDefaultHost` depends on the attached routes.
+    pub default_host_from_routes: Vec<String>,
 }
 
 impl PolicyDecision {
@@ -36,6 +38,7 @@ impl PolicyDecision {
             merged: None,
             is_partial: false,
             warnings: Vec::new(),
+            default_host_from_routes: Vec::new(),
         }
     }
 }

@@ -21,6 +21,7 @@ use crate::api::backend::cluster_settings::ClusterSettings;
 use crate::api::backend_traffic_policy::BackendTrafficPolicySpec;
 use crate::api::backend_traffic_policy::rate_limit::RateLimitSpec;
 use crate::api::envoy_proxy::kubernetes_infra::MergeType;
+use crate::api::kubernetes::metadata::ObjectKey;
 use crate::api::written::Written;
 use crate::config::Config;
 use crate::diagnostic::Diagnostic;
@@ -78,7 +79,7 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> (BackendTraffic, V
         http2,
     };
     let mut found = Vec::new();
-    let TrafficFeatures { mut cluster, retry, .. } = cluster_settings::features(&settings, view.config(), &mut found);
+    let TrafficFeatures { mut cluster, retry, .. } = cluster_settings::features(&settings, &mut found);
     cluster.admission_control = admission_control.as_ref().map(admission_control::admission_control);
     let policy = &source.policy.id.key;
     if let Some(dns) = &mut cluster.dns {
@@ -117,14 +118,17 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> (BackendTraffic, V
 
 /// The missing prerequisite for global rate limiting, if any.
 fn missing_service(view: &View<'_>) -> Option<String> {
-    let Config { rate_limit_service, running_on_host, serving, controller_namespace, .. } = view.config();
+    let Config { rate_limit_service, running_on_host, input_lacks_control_plane, controller_namespace, .. } =
+        view.config();
     if rate_limit_service.is_none() {
         return Some("needs the rate limit service: configure rateLimit in the EnvoyGateway file".to_owned());
     }
-    let has_certificate = *running_on_host || !serving || client_certificate::of_proxies(view).is_some();
+    let is_unseen =
+        *input_lacks_control_plane && view.secret(&ObjectKey::new(controller_namespace, PROXY_SECRET)).is_none();
+    let has_certificate = *running_on_host || is_unseen || client_certificate::of_proxies(view).is_some();
     (!has_certificate).then(|| {
         format!(
-            "needs the Secret {controller_namespace}/{PROXY_SECRET}, by which the rate limit service knows proxies: make it \
+            "needs a valid certificate in Secret {controller_namespace}/{PROXY_SECRET}, which proxies present to the rate limit service: create it \
              with `gateway-agent certgen`"
         )
     })
@@ -140,15 +144,14 @@ fn rate_limit(
     let read = |spec: &Value, owner: &Written| {
         // Parse errors are already reported for the whole spec.
         let spec = spec.get("rateLimit").map(|spec| Spec::<RateLimitSpec>::read(spec).value);
-        spec.map(|spec| rate_limit::rate_limit(&spec, &owner.id.key, view.config().strict, || missing_service(view)))
-            .transpose()
+        spec.map(|spec| rate_limit::rate_limit(&spec, &owner.id.key, || missing_service(view))).transpose()
     };
     let both = read(source.spec, source.policy)?;
     let Some(above) = source.above else { return Ok(both) };
     let of = |policy: &Written| read(&policy.spec, policy).ok().flatten();
     Ok(match (of(above), of(source.policy)) {
         (Some(above), Some(own)) => {
-            Some(rate_limit::merged(above, own, merge_type == Some(MergeType::StrategicMerge), view.config().strict)?)
+            Some(rate_limit::merged(above, own, merge_type == Some(MergeType::StrategicMerge))?)
         }
         (Some(above), None) if source.policy.spec.get("rateLimit").is_none() => Some(above),
         _ => both,

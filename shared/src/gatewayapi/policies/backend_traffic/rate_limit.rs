@@ -29,7 +29,6 @@ const HIGHEST_COST: u64 = 1_000_000_000;
 pub(super) fn rate_limit(
     spec: &RateLimitSpec,
     owner: &ObjectKey,
-    strict: bool,
     missing: impl Fn() -> Option<String>,
 ) -> Result<RateLimit, Diagnostic> {
     let RateLimitSpec { r#type, global, local } = spec;
@@ -45,22 +44,18 @@ pub(super) fn rate_limit(
         return Err(fault(FieldPath::field("global"), missing));
     }
     Ok(RateLimit {
-        local: local
-            .map(|local| self::local(local, owner, strict).map_err(|fault| fault.within("local")))
-            .transpose()?,
-        global: global
-            .map(|global| self::global(global, owner, strict).map_err(|fault| fault.within("global")))
-            .transpose()?,
+        local: local.map(|local| self::local(local, owner).map_err(|fault| fault.within("local"))).transpose()?,
+        global: global.map(|global| self::global(global, owner).map_err(|fault| fault.within("global"))).transpose()?,
     })
 }
 
 /// Merges a policy's rate limits with its parent policy's. If `items`, the rules of both apply; otherwise the policy's
 /// own rules, if it has any, replace the parent's. The local rule without selectors is apart from these: the parent's is
-/// inherited if `strict`, and always dropped by Envoy Gateway.
+/// inherited, where Envoy Gateway drops it.
 ///
 /// # Errors
 /// When the units of the merged local rules don't fit together.
-pub(super) fn merged(above: RateLimit, own: RateLimit, items: bool, strict: bool) -> Result<RateLimit, Diagnostic> {
+pub(super) fn merged(above: RateLimit, own: RateLimit, items: bool) -> Result<RateLimit, Diagnostic> {
     let rules = |above: Vec<RateLimitRule>, mut own: Vec<RateLimitRule>| {
         if items || own.is_empty() {
             own.extend(above);
@@ -73,7 +68,7 @@ pub(super) fn merged(above: RateLimit, own: RateLimit, items: bool, strict: bool
     };
     let local = match (above.local, own.local) {
         (Some(above), Some(own)) => {
-            let inherits = strict && own.default == unlimited() && (items || own.rules.is_empty());
+            let inherits = own.default == unlimited() && (items || own.rules.is_empty());
             let local = LocalRateLimit {
                 default: own.default,
                 default_x_rate_limit_option: own.default_x_rate_limit_option.or(above.default_x_rate_limit_option),
@@ -92,15 +87,14 @@ fn fault(path: FieldPath, message: impl Into<String>) -> Diagnostic {
     Diagnostic::new(path, INVALID, message)
 }
 
-fn global(spec: &GlobalSpec, owner: &ObjectKey, strict: bool) -> Result<GlobalRateLimit, Diagnostic> {
+fn global(spec: &GlobalSpec, owner: &ObjectKey) -> Result<GlobalRateLimit, Diagnostic> {
     let GlobalSpec { rules } = spec;
-    let rules =
-        rules.iter().enumerate().map(|(index, spec)| rule(spec, owner, strict, index)).collect::<Result<_, _>>()?;
+    let rules = rules.iter().enumerate().map(|(index, spec)| rule(spec, owner, index)).collect::<Result<_, _>>()?;
     Ok(GlobalRateLimit { rules })
 }
 
 /// The rule without selectors is the default for requests that no other rule matches; without it they are unlimited.
-fn local(spec: &LocalSpec, owner: &ObjectKey, strict: bool) -> Result<LocalRateLimit, Diagnostic> {
+fn local(spec: &LocalSpec, owner: &ObjectKey) -> Result<LocalRateLimit, Diagnostic> {
     let LocalSpec { rules } = spec;
     let mut default = None;
     let mut made = LocalRateLimit::default();
@@ -110,7 +104,7 @@ fn local(spec: &LocalSpec, owner: &ObjectKey, strict: bool) -> Result<LocalRateL
             return Err(fault(path, "must be at least 1: proxies can't count to none"));
         }
         if !spec.client_selectors.is_empty() {
-            made.rules.push(rule(spec, owner, strict, index)?);
+            made.rules.push(rule(spec, owner, index)?);
         } else if default.is_some() {
             let path = FieldPath::field("clientSelectors").within_item("rules", index);
             return Err(fault(
@@ -157,7 +151,7 @@ fn limit(spec: &ValueSpec) -> RateLimitValue {
     }
 }
 
-fn rule(spec: &RuleSpec, owner: &ObjectKey, strict: bool, index: usize) -> Result<RateLimitRule, Diagnostic> {
+fn rule(spec: &RuleSpec, owner: &ObjectKey, index: usize) -> Result<RateLimitRule, Diagnostic> {
     let RuleSpec { client_selectors, limit, cost, shared, shadow_mode, x_rate_limit_headers } = spec;
     let mut made = RateLimitRule {
         limit: self::limit(limit),
@@ -169,7 +163,7 @@ fn rule(spec: &RuleSpec, owner: &ObjectKey, strict: bool, index: usize) -> Resul
     };
     let here = |fault: Diagnostic| fault.within_item("rules", index);
     for (place, selector) in client_selectors.iter().enumerate() {
-        select(selector, strict, &mut made).map_err(|fault| here(fault.within_item("clientSelectors", place)))?;
+        select(selector, &mut made).map_err(|fault| here(fault.within_item("clientSelectors", place)))?;
     }
     if let Some(CostSpec { request, response }) = cost {
         let cost = |field: &str, spec: &Option<RateLimitCostSpecifier>| {
@@ -196,7 +190,7 @@ fn cost(spec: &RateLimitCostSpecifier) -> Result<RateLimitCost, Diagnostic> {
 }
 
 /// Adds the conditions of one selector; a request must match all selectors.
-fn select(spec: &RateLimitSelectCondition, strict: bool, made: &mut RateLimitRule) -> Result<(), Diagnostic> {
+fn select(spec: &RateLimitSelectCondition, made: &mut RateLimitRule) -> Result<(), Diagnostic> {
     let RateLimitSelectCondition { headers, methods, path, source_cidr, query_params } = spec;
     if headers.is_empty() && methods.is_empty() && path.is_none() && source_cidr.is_none() && query_params.is_empty() {
         return Err(fault(
@@ -214,7 +208,7 @@ fn select(spec: &RateLimitSelectCondition, strict: bool, made: &mut RateLimitRul
         ..StringMatch::default()
     }));
     if let Some(path) = path {
-        made.path_match = Some(path_match(path, strict).map_err(|message| fault(FieldPath::field("path"), message))?);
+        made.path_match = Some(path_match(path).map_err(|message| fault(FieldPath::field("path"), message))?);
     }
     if let Some(source) = source_cidr {
         made.cidr_match = Some(addresses(source).ok_or_else(|| {
@@ -301,7 +295,7 @@ mod tests {
 
     fn of(spec: serde_json::Value) -> Result<RateLimit, String> {
         let spec: RateLimitSpec = serde_json::from_value(spec).unwrap();
-        rate_limit(&spec, &ObjectKey::new("shop", "limits"), false, || Some("no service".to_owned()))
+        rate_limit(&spec, &ObjectKey::new("shop", "limits"), || Some("no service".to_owned()))
             .map_err(|fault| fault.path.to_string())
     }
 

@@ -37,13 +37,13 @@ impl Common {
 }
 
 /// Translates the settings common to HTTP and TCP listeners.
-pub(super) fn common(spec: &ClientTrafficPolicySpec, strict: bool, faults: &mut Vec<Diagnostic>) -> Common {
+pub(super) fn common(spec: &ClientTrafficPolicySpec, faults: &mut Vec<Diagnostic>) -> Common {
     let proxy_protocol = match &spec.proxy_protocol {
         Some(settings) => Some(ProxyProtocolSettings { optional: settings.optional == Some(true) }),
         None => (spec.enable_proxy_protocol == Some(true)).then(ProxyProtocolSettings::default),
     };
     Common {
-        keepalive: spec.tcp_keepalive.as_ref().map(|it| keepalive(it, strict)),
+        keepalive: spec.tcp_keepalive.as_ref().map(keepalive),
         connection: spec.connection.as_ref().map(|it| connection(it, faults)),
         proxy_protocol,
         timeout: spec.timeout.as_ref().map(timeout),

@@ -2,6 +2,7 @@
 //! ListenerSet, else the one on the whole Gateway; among policies with the same target, the oldest.
 
 mod connection;
+pub(in crate::gatewayapi) mod default_host;
 mod headers;
 mod requests;
 mod tls;
@@ -38,6 +39,8 @@ struct Policy<'p, 'a> {
     faults: Vec<Diagnostic>,
     /// The listeners where HTTP/3 is left out because of it.
     without_http3: Vec<&'p str>,
+    /// The IR names of the listeners whose default host for HTTP/1.0 comes from their routes.
+    default_host_from_routes: Vec<String>,
 }
 
 /// Another listener on the same port without TLS, whose clients Envoy can't distinguish.
@@ -64,6 +67,7 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
                 spec: Spec::of(attached.policy),
                 faults: Vec::new(),
                 without_http3: Vec::new(),
+                default_host_from_routes: Vec::new(),
             })
         };
         Self { parents, policies: parents.iter().flat_map(of_parent).collect() }
@@ -116,14 +120,22 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
     pub(in crate::gatewayapi) fn decisions(self) -> impl Iterator<Item = PolicyDecision> {
         let overridden: Vec<Vec<&str>> = (0..self.policies.len()).map(|index| self.overriding(index)).collect();
         self.policies.into_iter().zip(overridden).map(|(policy, overridden)| {
-            let Policy { parent, index, attached: Attached { policy, section }, spec: _, faults, without_http3 } =
-                policy;
+            let Policy {
+                parent,
+                index,
+                attached: Attached { policy, section },
+                spec: _,
+                faults,
+                without_http3,
+                default_host_from_routes,
+            } = policy;
             let mut decision = PolicyDecision::accepted(policy.id.clone(), parent.name.ancestor(*section));
             let is_there = |section: &str| parent.has_listener(section);
             if let Some(refusal) = refusal(&parent.attached, index, is_there, &parent.name.to_string()) {
                 decision.faults.push(refusal);
             } else {
                 decision.faults = faults;
+                decision.default_host_from_routes = default_host_from_routes;
                 decision.warnings = left_out(&without_http3).into_iter().chain(deprecated::warnings(policy)).collect();
                 decision.overridden = (!overridden.is_empty())
                     .then(|| format!("listeners {} have policies of their own", overridden.join(", ")));
@@ -168,10 +180,13 @@ impl<'p> Policy<'p, '_> {
         let policy = self.attached.policy;
         let mut faults = self.spec.faults.clone();
         let spec = &self.spec.value;
-        let common = connection::common(spec, view.config().strict, &mut faults);
+        let common = connection::common(spec, &mut faults);
         let tls = match made {
             Frame::Http(made) => {
                 requests::put_on(spec, common.connection.as_ref(), made, &mut faults);
+                if default_host::is_from_routes(made) {
+                    self.default_host_from_routes.push(made.core.name.clone());
+                }
                 headers::put_on(spec.headers.as_ref(), made, &mut faults);
                 let validates = spec.tls.as_ref().is_some_and(|tls| tls.client_validation.is_some());
                 if spec.http3.is_some() && made.tls.is_some() {

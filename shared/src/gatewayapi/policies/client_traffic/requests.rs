@@ -59,21 +59,15 @@ fn http1(
     let at = |fault: Diagnostic| fault.within("http1").within("spec");
     let ignored_upgrade_types =
         string_matches("ignoredUpgradeTypes", "", ignored_upgrade_types, |fault| faults.push(at(fault)));
-    let mut default_host = None;
-    if let Some(Http10Spec { use_default_host: Some(true) }) = http10 {
-        default_host = hostnames.iter().find(|hostname| !hostname.contains('*')).cloned();
-        if default_host.is_none() {
-            let path = FieldPath::field("useDefaultHost").within("http10");
-            let message = "needs a listener with a hostname without a wildcard: requests of HTTP/1.0 are taken for it";
-            faults.push(at(Diagnostic::new(path, INVALID, message)));
-        }
-    }
-    let is_served = |it: &&Http10Spec| it.use_default_host != Some(true) || default_host.is_some();
-    let has_http10 = http10.as_ref().filter(is_served).is_some();
+    let http10 = http10.as_ref().map(|Http10Spec { use_default_host }| {
+        let is_wanted = *use_default_host == Some(true);
+        let default_host = hostnames.iter().find(|hostname| is_wanted && !hostname.contains('*')).cloned();
+        Http10Settings { host_from_routes: is_wanted && default_host.is_none(), default_host }
+    });
     Http1Settings {
         enable_trailers: *enable_trailers == Some(true),
         preserve_header_case: *preserve_header_case == Some(true),
-        http10: has_http10.then_some(Http10Settings { default_host }),
+        http10,
         disable_safe_max_connection_duration: has_duration && *disable_safe_max_connection_duration == Some(true),
         ignored_upgrade_types,
     }

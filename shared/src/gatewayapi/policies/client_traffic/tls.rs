@@ -47,7 +47,7 @@ pub(super) fn put_on(
     }
     made.min_version = min_version.clone().or(made.min_version.take());
     made.max_version = max_version.clone().or(made.max_version.take());
-    if let Some(fault) = tls_parameters::fault(view.config(), ciphers, ecdh_curves, signature_algorithms, INVALID) {
+    if let Some(fault) = tls_parameters::fault(ciphers, ecdh_curves, signature_algorithms, INVALID) {
         return faults.push(at(fault));
     }
     made.ciphers.clone_from(ciphers);

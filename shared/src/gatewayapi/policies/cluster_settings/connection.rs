@@ -40,16 +40,12 @@ pub(in crate::gatewayapi::policies) fn bytes(limit: &Quantity) -> Result<u32, St
 const MOST_PROBES: u32 = 127;
 const LONGEST_SECONDS: u32 = 32_767;
 
-/// If `strict`, values above Linux's maximums are clamped and 0 becomes the system default. Otherwise listeners and
+/// Values above Linux's maximums are clamped and 0 becomes the system default. Otherwise listeners and
 /// backend connections would fail to open.
-pub(in crate::gatewayapi::policies) fn keepalive(spec: &KeepaliveSpec, strict: bool) -> TcpKeepalive {
+pub(in crate::gatewayapi::policies) fn keepalive(spec: &KeepaliveSpec) -> TcpKeepalive {
     let KeepaliveSpec { probes, idle_time, interval } = spec;
     let seconds = |duration: Duration| u32::try_from(duration.as_secs()).unwrap_or(u32::MAX);
-    let taken = |value: Option<u32>, most: u32| match value {
-        Some(0) if strict => None,
-        Some(value) if strict => Some(value.min(most)),
-        _ => value,
-    };
+    let taken = |value: Option<u32>, most: u32| value.filter(|value| *value > 0).map(|value| value.min(most));
     TcpKeepalive {
         probes: taken(*probes, MOST_PROBES),
         idle_time: taken(idle_time.map(seconds), LONGEST_SECONDS),

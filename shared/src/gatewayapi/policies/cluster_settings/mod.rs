@@ -15,7 +15,6 @@ use serde_json::Value;
 
 use crate::api::backend::cluster_settings::ClusterSettings;
 use crate::api::duration::Duration;
-use crate::config::Config;
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::gatewayapi::policies::attachment::spec::INVALID;
 use crate::ir::traffic::{ClusterTrafficFeatures, TrafficFeatures};
@@ -25,11 +24,7 @@ pub(in crate::gatewayapi::policies) use http2::http2;
 
 /// Translates `settings` to the IR. Faults are added to `faults`, with paths relative to the settings; if there are
 /// any, callers must not use the result.
-pub(in crate::gatewayapi) fn features(
-    settings: &ClusterSettings,
-    config: &Config,
-    faults: &mut Vec<Diagnostic>,
-) -> TrafficFeatures {
+pub(in crate::gatewayapi) fn features(settings: &ClusterSettings, faults: &mut Vec<Diagnostic>) -> TrafficFeatures {
     let ClusterSettings {
         load_balancer,
         retry,
@@ -51,7 +46,7 @@ pub(in crate::gatewayapi) fn features(
             admission_control: None,
             circuit_breaker: circuit_breaker.as_ref().map(|it| circuit_breaker::circuit_breaker(it, &mut faults)),
             timeout: timeout.as_ref().map(|it| timeout::timeout(it, &mut faults)),
-            tcp_keepalive: tcp_keepalive.as_ref().map(|it| keepalive(it, config.strict)),
+            tcp_keepalive: tcp_keepalive.as_ref().map(keepalive),
             backend_connection: connection.as_ref().map(|it| connection::connection(it, &mut faults)),
             http2: http2.as_ref().and_then(|it| self::http2(it, faults.0)),
             dns: dns.as_ref().map(|it| connection::dns(it, &mut faults)),
@@ -67,10 +62,9 @@ pub(in crate::gatewayapi) fn features(
 /// The first invalid setting. Its path starts with `backendSettings`.
 pub(in crate::gatewayapi) fn of_service(
     settings: Option<&ClusterSettings>,
-    config: &Config,
 ) -> Result<Option<Arc<TrafficFeatures>>, Diagnostic> {
     let mut faults = Vec::new();
-    let features = settings.map(|settings| features(settings, config, &mut faults));
+    let features = settings.map(|settings| features(settings, &mut faults));
     match faults.into_iter().next() {
         Some(fault) => Err(fault.within("backendSettings")),
         None => Ok(features.map(Arc::new)),
@@ -136,7 +130,7 @@ mod tests {
     fn faults(settings: Value) -> Vec<String> {
         let settings: ClusterSettings = serde_json::from_value(settings).unwrap();
         let mut faults = Vec::new();
-        let _ = features(&settings, &Config::default(), &mut faults);
+        let _ = features(&settings, &mut faults);
         faults.into_iter().map(|fault| fault.path.to_string()).collect()
     }
 

@@ -65,7 +65,7 @@ pub(super) fn ext_proc(reading: &Reading<'_, '_, '_>, index: usize, spec: &Spec)
         authority: backend_refs.first().map(|first| authority(owner, first)).unwrap_or_default(),
         name,
         destination,
-        traffic: cluster_settings::of_service(backend_settings.as_ref(), reading.view.config())?,
+        traffic: cluster_settings::of_service(backend_settings.as_ref())?,
         message_timeout: *message_timeout,
         shadow_mode: *shadow_mode,
         fail_open: *fail_open,

@@ -37,16 +37,13 @@ pub(super) fn lua(reading: &Reading<'_, '_, '_>, index: usize, spec: &Spec) -> R
         (None | Some(LuaValueType::Inline), None, _) => return Err(invalid("write the script here").within("inline")),
     };
     let check = match reading.source.place.envoy_proxy.and_then(|proxy| proxy.spec.lua_validation.as_ref()) {
-        None | Some(LuaValidation::Strict) => Some(Check::Run),
-        Some(LuaValidation::InsecureSyntax) => Some(Check::Syntax),
+        None | Some(LuaValidation::Strict) => Check::Run,
         // Even with validation disabled, a script that fails to load would break the listener for other routes.
-        Some(LuaValidation::Disabled) => reading.view.config().strict.then_some(Check::Syntax),
+        Some(LuaValidation::InsecureSyntax | LuaValidation::Disabled) => Check::Syntax,
     };
-    if let Some(check) = check {
-        lua_script::check(&code, check).map_err(|wrong| {
-            let meant = lua_script::meant(&code).filter(|_| field == "inline");
-            invalid(wrong).meaning(meant.filter(|code| lua_script::check(code, check).is_ok())).within(field)
-        })?;
-    }
+    lua_script::check(&code, check).map_err(|wrong| {
+        let meant = lua_script::meant(&code).filter(|_| field == "inline");
+        invalid(wrong).meaning(meant.filter(|code| lua_script::check(code, check).is_ok())).within(field)
+    })?;
     Ok(Lua { name: name(owner, "lua", index), code: Some(code), filter_context: filter_context.clone() })
 }

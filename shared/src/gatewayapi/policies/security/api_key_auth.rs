@@ -35,8 +35,7 @@ pub(super) fn api_key_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result
             credentials.push(ApiKeyCredential { client: client.into(), key: PrivateBytes::from(key) });
         }
     }
-    // On a route without its own keys, Envoy falls back to the filter's keys, which belong to another route.
-    if credentials.is_empty() && reading.view.config().strict {
+    if credentials.is_empty() {
         return Err(invalid("these Secrets hold no key; add one for each client".to_owned()).within("credentialRefs"));
     }
     if let Some(header) = forward_client_id_header {

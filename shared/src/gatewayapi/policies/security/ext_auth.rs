@@ -70,7 +70,7 @@ pub(super) fn ext_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Ext
     let destination = destination.ok_or_else(|| within(invalid("name a backend".to_owned()).within("backendRefs")))?;
     let authority = references.first().map(|first| authority(reading, owner, first)).unwrap_or_default();
     let context = context_extensions.iter().enumerate().map(|(index, told)| {
-        context_extension(reading, told).map_err(|fault| fault.within_item("contextExtensions", index))
+        context_extension(reading, owner, told).map_err(|fault| fault.within_item("contextExtensions", index))
     });
     Ok(ExtAuth {
         name: filter_name(reading),
@@ -84,7 +84,7 @@ pub(super) fn ext_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Ext
             path_override: http.path_override.clone().unwrap_or_default(),
             headers_to_backend: http.headers_to_backend.clone(),
         }),
-        traffic: cluster_settings::of_service(settings, reading.view.config()).map_err(within)?,
+        traffic: cluster_settings::of_service(settings).map_err(within)?,
         headers_to_ext_auth: headers_to_ext_auth.clone(),
         body_to_ext_auth: body_to_ext_auth
             .as_ref()
@@ -102,7 +102,7 @@ pub(super) fn ext_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Ext
 fn filter_name(reading: &Reading<'_, '_, '_>) -> String {
     let owner = reading.source.owner("extAuth");
     match reading.source.above {
-        Some(above) if reading.view.config().strict && above.id != owner.id && above.spec.get("extAuth").is_some() => {
+        Some(above) if above.id != owner.id && above.spec.get("extAuth").is_some() => {
             format!("{}/with/{}", name(owner), above.id.key)
         }
         _ => name(owner),
@@ -125,8 +125,12 @@ fn authority(reading: &Reading<'_, '_, '_>, owner: &Written, reference: &EnvoyBa
     reference.port.map_or_else(|| host.clone(), |port| with_port(&host, &port))
 }
 
-/// A context extension, sent to the service with each request.
-fn context_extension(reading: &Reading<'_, '_, '_>, spec: &ContextExtension) -> Result<ContextExtention, Diagnostic> {
+/// A context extension, sent with each request to the service that the policy `receiver` names.
+fn context_extension(
+    reading: &Reading<'_, '_, '_>,
+    receiver: &Written,
+    spec: &ContextExtension,
+) -> Result<ContextExtention, Diagnostic> {
     let ContextExtension { name, r#type, value, value_ref } = spec;
     if *r#type != Some(ContextExtensionValueType::ValueRef) {
         let value = PrivateBytes::from(value.as_deref().unwrap_or_default());
@@ -141,12 +145,20 @@ fn context_extension(reading: &Reading<'_, '_, '_>, spec: &ContextExtension) -> 
     };
     let source = reading.source;
     let owner = if told(source.policy) { source.policy } else { source.above.unwrap_or(source.policy) };
+    if kind == "Secret" && receiver.id == source.policy.id && owner.id.key.namespace != receiver.id.key.namespace {
+        let message = format!(
+            "{} takes this value from a Secret in its own namespace, so it isn't sent to a service that this policy names; \
+             set the context extension {name:?} in this policy",
+            owner.id
+        );
+        return Err(fault(invalid(message)));
+    }
     let reference =
         SecretObjectReference { kind: Some(kind.clone()), name: object.clone(), ..SecretObjectReference::default() };
     let mut value = reading.secret(owner, &reference, key).map_err(fault)?;
     if kind == "Secret" {
         // Envoy Gateway base64-decodes the Secret's value a second time, and users' Secrets rely on that.
-        value.retain(|byte| !byte.is_ascii_whitespace());
+        value.retain(|byte| !matches!(byte, b'\r' | b'\n'));
         let wrong = "what it holds has to be base64 itself, beside the encoding that every Secret has";
         value = STANDARD.decode(value).map_err(|_| fault(invalid(wrong.to_owned())))?;
     }

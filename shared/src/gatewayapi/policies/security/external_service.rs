@@ -6,7 +6,9 @@ use http::Uri;
 
 use crate::api::backend::cluster_settings::EnvoyBackendRef;
 use crate::api::gateway_api::references::BackendObjectReference;
+use crate::config::Config;
 use crate::ir::destination::AppProtocol;
+use crate::values::local_address;
 
 /// The protocol for the server at `url`.
 pub(in crate::gatewayapi::policies) fn protocol(url: &str) -> Result<AppProtocol, String> {
@@ -21,6 +23,31 @@ pub(in crate::gatewayapi::policies) fn protocol(url: &str) -> Result<AppProtocol
         Some("http") => Ok(AppProtocol::Http),
         _ => Err(format!("{url:?} is no URL of a server, such as https://example.com/keys")),
     }
+}
+
+/// Checks a URL that proxies connect to. In a pod, loopback has Envoy's admin interface.
+pub(super) fn check_reach(url: &str, config: &Config) -> Result<(), String> {
+    let uri: Option<Uri> = url.parse().ok();
+    let host = uri.as_ref().and_then(Uri::host).unwrap_or_default();
+    if config.protects_loopback && local_address::is_loopback_host(host) {
+        Err(format!("{url:?} leads to the proxy itself; use the address of the server"))
+    } else if local_address::is_metadata_host(host) {
+        Err(format!("{url:?} leads to a cloud metadata service; use the address of the server"))
+    } else {
+        Ok(())
+    }
+}
+
+/// Checks an issuer URL, which has no credentials, query or fragment (OpenID Connect Discovery 1.0, section 3). With a
+/// query, the path of the discovery document would be the author's choice.
+pub(super) fn check_issuer(url: &str) -> Result<(), String> {
+    let has_credentials =
+        url.parse::<Uri>().is_ok_and(|uri| uri.authority().is_some_and(|it| it.as_str().contains('@')));
+    if has_credentials || url.contains(['?', '#']) {
+        return Err("must not have credentials, a query or a fragment; write it like https://login.example.com/realm"
+            .to_owned());
+    }
+    Ok(())
 }
 
 /// Whether Envoy accepts this as the host of a URL; it is stricter than RFC 3986.

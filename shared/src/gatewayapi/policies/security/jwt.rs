@@ -104,9 +104,12 @@ fn remote_keys(reading: &Reading<'_, '_, '_>, index: usize, spec: &RemoteSpec) -
     let speaks = external_service::protocol(uri).map_err(|wrong| invalid(wrong).within("uri"))?;
     let owner = reading.source.owner("jwt/providers");
     let destination = reading.service(owner, speaks, backend_refs, &format!("jwt/{index}"))?;
+    if destination.is_none() {
+        external_service::check_reach(uri, reading.view.config()).map_err(|wrong| invalid(wrong).within("uri"))?;
+    }
     Ok(RemoteJwks {
         destination: destination.map(Into::into),
-        traffic: cluster_settings::of_service(backend_settings.as_ref(), reading.view.config())?,
+        traffic: cluster_settings::of_service(backend_settings.as_ref())?,
         uri: uri.clone(),
         cache_duration: *cache_duration,
         failed_refetch_duration: *failed_refetch_duration,
@@ -133,10 +136,8 @@ fn local_keys(reading: &Reading<'_, '_, '_>, spec: &LocalJwks) -> Result<String,
         }
     };
     let meant = || set_of(&keys).filter(|_| field == "inline");
-    let checked = check_keys(&keys).and_then(|set| match reading.view.config().strict {
-        true => json_web_keys::check(&set).and_then(|()| json_web_keys::check_text(&keys)),
-        false => Ok(()),
-    });
+    let checked =
+        check_keys(&keys).and_then(|set| json_web_keys::check(&set)).and_then(|()| json_web_keys::check_text(&keys));
     checked.map_err(|wrong| invalid(wrong).meaning(meant()).within(field))?;
     Ok(keys)
 }

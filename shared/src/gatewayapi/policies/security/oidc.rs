@@ -78,14 +78,11 @@ pub(super) fn oidc(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Oidc, D
     if !scopes.iter().any(|scope| scope == "openid") {
         scopes.push("openid".to_owned());
     }
-    let mut hmac_secret = reading.own(OIDC_HMAC_SECRET, HMAC_KEY)?;
-    if reading.view.config().strict {
-        // Envoy's session signature covers the domain but not the provider, so with a shared key any login would be
-        // valid for every policy.
-        let login = format!("{} {} {client_id}", owner.id.key.namespace, provider.token_endpoint);
-        let key = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &hmac_secret), login.as_bytes());
-        hmac_secret = key.as_ref().to_vec();
-    }
+    let shared_key = reading.own(OIDC_HMAC_SECRET, HMAC_KEY)?;
+    // Envoy's session signature covers the domain but not the provider, so with a shared key any login would be
+    // valid for every policy.
+    let login = format!("{} {} {client_id}", owner.id.key.namespace, provider.token_endpoint);
+    let hmac_secret = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &shared_key), login.as_bytes()).as_ref().to_vec();
     Ok(Oidc {
         name: name(owner),
         provider,
@@ -123,6 +120,7 @@ fn provider(reading: &Reading<'_, '_, '_>, spec: &ProviderSpec) -> Result<OidcPr
         token_endpoint,
         end_session_endpoint,
     } = spec;
+    external_service::check_issuer(issuer).map_err(|wrong| invalid(wrong).within("issuer"))?;
     let (url, field) = token_endpoint.as_ref().map_or((issuer, "issuer"), |url| (url, "tokenEndpoint"));
     let speaks = external_service::protocol(url).map_err(|wrong| invalid(wrong).within(field))?;
     let owner = reading.source.owner("oidc/provider/backendRefs");
@@ -147,9 +145,13 @@ fn provider(reading: &Reading<'_, '_, '_>, spec: &ProviderSpec) -> Result<OidcPr
     for (url, field) in [(&authorization_endpoint, "authorizationEndpoint"), (&token_endpoint, "tokenEndpoint")] {
         external_service::protocol(url).map_err(|wrong| invalid(wrong).within(field))?;
     }
+    if destination.is_none() {
+        external_service::check_reach(&token_endpoint, reading.view.config())
+            .map_err(|wrong| invalid(wrong).within(field))?;
+    }
     Ok(OidcProvider {
         destination: destination.map(Into::into),
-        traffic: cluster_settings::of_service(backend_settings.as_ref(), reading.view.config())?,
+        traffic: cluster_settings::of_service(backend_settings.as_ref())?,
         authorization_endpoint,
         token_endpoint,
         end_session_endpoint,

@@ -4,6 +4,7 @@
 use crate::api::gateway_api::http_route_rule_filter::HttpRouteRuleFilter;
 use crate::api::http_route_filter::{HttpRouteFilterResource, HttpRouteFilterResourceSpec};
 use crate::api::kubernetes::metadata::{Object, ObjectKey};
+use crate::api::unknown_fields;
 use crate::diagnostic::FieldPath;
 use crate::gatewayapi::decision::RouteFault;
 use crate::gatewayapi::routes::filters::{Filters, Place, credential_injection, direct_response, url_rewrite_extended};
@@ -49,7 +50,7 @@ pub fn apply(
     }
     let object = if ours { scope.view.http_route_filter(&key) } else { None };
     match object {
-        Some(object) => spec(scope, &key, &object.spec, filters)
+        Some(object) => spec(scope, &key, object, filters)
             .err()
             .map(|fault| fault.about(&key).within("extensionRef"))
             .into_iter()
@@ -69,16 +70,21 @@ pub fn apply(
 fn spec(
     scope: &Scope<'_, '_>,
     key: &ObjectKey,
-    spec: &HttpRouteFilterResourceSpec,
+    object: &HttpRouteFilterResource,
     filters: &mut Filters,
 ) -> Result<(), RouteFault> {
-    let HttpRouteFilterResourceSpec { url_rewrite, direct_response, credential_injection, matches } = spec;
+    let HttpRouteFilterResourceSpec { url_rewrite, direct_response, credential_injection, matches } = &object.spec;
     if !matches.is_empty() {
         if !filters.matches.is_empty() {
             let message = "a rule takes one HTTPRouteFilter with matches: put all of them into one";
             return Err(RouteFault::accepted(FieldPath::field("matches"), reason::UNSUPPORTED_VALUE, message));
         }
         filters.matches.clone_from(matches);
+    }
+    if let Some(path) = object.metadata.unknown_fields.first() {
+        let path = FieldPath::field(path.trim_start_matches("spec."));
+        let message = unknown_fields::message("the rules that use the filter return 500");
+        return Err(filters.refuse(RouteFault::accepted(path, reason::UNSUPPORTED_VALUE, message)));
     }
     if let Some(rewrite) = url_rewrite {
         url_rewrite_extended::merge(rewrite, filters)?;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::api::gateway_api::http_route::{RequestRoute, RequestRouteRule};
 use crate::api::kubernetes::metadata::{Object, ObjectMeta, Refusal};
+use crate::api::unknown_fields;
 use crate::diagnostic::FieldPath;
 use crate::gatewayapi::decision::{FaultCondition, RouteFault, RouteKind};
 use crate::gatewayapi::metadata::resource_metadata;
@@ -45,6 +46,16 @@ where
     let mut rules: Rules<Vec<RuleRoutes>> = Rules::default();
     for (index, rule) in route.spec.rules.iter().enumerate() {
         let metadata = Arc::new(resource_metadata(route, rule.name.clone()));
+        if let Some(path) = route.metadata().unknown_fields.covering("rules", Some(index)) {
+            let message = unknown_fields::message("the rules it covers return 500");
+            let fault = RouteFault::accepted(FieldPath::field(path), reason::UNSUPPORTED_VALUE, message);
+            if !rules.faults.contains(&fault) {
+                rules.faults.push(fault);
+            }
+            rules.dropped.push(index);
+            rules.pieces.push(closed(scope.kind, rule, &rule_name(scope, index), &metadata));
+            continue;
+        }
         let refused = refused(route.metadata(), index);
         let made = one(scope, metadata, index, rule, refused);
         if made.faults.iter().any(|fault| fault.condition == FaultCondition::Accepted) {
@@ -91,8 +102,9 @@ fn one<M: RequestMatch>(
     refused: Option<Refused>,
 ) -> Rule {
     let name = rule_name(scope, index);
-    if let Some(refused) = refused {
-        return without_what_is_refused(scope.kind, rule, &name, refused, &metadata);
+    if let Some(Refused { fault, by_its_matches }) = refused {
+        let made = if by_its_matches { RuleRoutes::default() } else { closed(scope.kind, rule, &name, &metadata) };
+        return Rule { made, faults: vec![fault] };
     }
     let (filters, mut faults) = filters(scope, &name, &rule.filters);
     // A mirror without endpoints leaves the rule working.
@@ -170,14 +182,13 @@ pub(super) fn status(code: u32) -> Box<CustomResponse> {
     Box::new(CustomResponse { status_code: Some(code), ..CustomResponse::default() })
 }
 
-/// A rule that proxies rejected responds with 500. Only its matches are kept, unless they were what was rejected.
-fn without_what_is_refused<M: RequestMatch>(
+/// A rule that keeps only its matches, and responds with 500.
+fn closed<M: RequestMatch>(
     kind: RouteKind,
     rule: &RequestRouteRule<M>,
     name: &str,
-    Refused { fault, by_its_matches }: Refused,
     metadata: &Arc<ResourceMetadata>,
-) -> Rule {
+) -> RuleRoutes {
     let bare = RequestRouteRule {
         name: None,
         matches: rule.matches.clone(),
@@ -187,12 +198,11 @@ fn without_what_is_refused<M: RequestMatch>(
         retry: None,
         session_persistence: None,
     };
-    let routes = (!by_its_matches).then(|| matched_routes(kind, &bare, name, &Filters::default(), metadata));
-    let mut routes = routes.and_then(Result::ok).unwrap_or_default();
+    let mut routes = matched_routes(kind, &bare, name, &Filters::default(), metadata).unwrap_or_default();
     for route in &mut routes {
         route.direct_response = Some(status(500));
     }
-    Rule { made: RuleRoutes { routes, shared: None }, faults: vec![fault] }
+    RuleRoutes { routes, shared: None }
 }
 
 /// One IR route for each combination of matches, with the rule's features. A rule without matches matches every

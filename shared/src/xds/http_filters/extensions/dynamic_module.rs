@@ -4,7 +4,7 @@ use crate::ir::extensions::dynamic_module::{DynamicModule, RemoteDynamicModuleSo
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::xds::cluster::external_service::ExternalService;
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::data_source::Specifier;
@@ -30,7 +30,7 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
     Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     for one in modules(source) {
         kind::enable(route, filter_name(one));
     }

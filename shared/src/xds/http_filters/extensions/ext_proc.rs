@@ -5,7 +5,7 @@ use crate::ir::extensions::ext_proc::ExtProc;
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::xds::cluster::external_service::ExternalService;
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::pb::core::{GrpcService, grpc_service};
 use crate::xds::message::pb::extensions::filters::http::ext_proc::v3::metadata_options::MetadataNamespaces;
@@ -36,7 +36,7 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
     Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     for one in processors(source) {
         kind::enable(route, filter_name(one));
     }

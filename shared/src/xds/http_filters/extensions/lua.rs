@@ -3,7 +3,7 @@
 use crate::ir::extensions::lua::Lua;
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::DataSource;
@@ -27,7 +27,7 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
     Ok(all.into_iter().map(filter).collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     for one in scripts(source) {
         match one.filter_context.as_ref().and_then(json_object) {
             None => kind::enable(route, filter_name(one)),

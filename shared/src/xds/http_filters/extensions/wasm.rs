@@ -4,7 +4,7 @@ use crate::api::duration::Duration;
 use crate::ir::extensions::wasm::{HttpWasmCode, Wasm};
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::{
@@ -32,13 +32,13 @@ pub(in crate::xds) const KIND: Kind = Kind {
     ..Kind::new("envoy.filters.http.wasm", chain)
 };
 
-fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
     let all = kind::first_by_name(chained.routes.iter().flat_map(|route| modules(route)), |one| &one.name);
     // Routes whose module has no code are closed.
-    Ok(all.into_iter().filter_map(|one| filter(one, source.options.strict).ok()).collect())
+    Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     for one in modules(source) {
         kind::enable(route, filter_name(one));
     }
@@ -46,7 +46,7 @@ fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
 
 /// Checks that every module has a code source.
 fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
-    modules(source).iter().try_for_each(|one| filter(one, true).map(drop))
+    modules(source).iter().try_for_each(|one| filter(one).map(drop))
 }
 
 /// The modules that requests of a route go through.
@@ -59,8 +59,8 @@ fn filter_name(source: &Wasm) -> String {
 }
 
 /// Builds the filter. Envoy 1.39 keeps using the VM of a `vm_id` even when the fetched code changes, so
-/// `has_own_machine` adds the code's hash to the ID.
-fn filter(source: &Wasm, has_own_machine: bool) -> Result<HttpFilter, Invalid> {
+/// the ID includes the code's hash.
+fn filter(source: &Wasm) -> Result<HttpFilter, Invalid> {
     let Wasm { name, root_id, wasm_name, config, fail_open, http_wasm_code, host_keys } = source;
     let code = http_wasm_code
         .as_ref()
@@ -68,7 +68,7 @@ fn filter(source: &Wasm, has_own_machine: bool) -> Result<HttpFilter, Invalid> {
     let environment = EnvironmentVariables { host_env_keys: host_keys.clone(), ..EnvironmentVariables::default() };
     let machine = VmConfig {
         // Filters don't share VMs.
-        vm_id: if has_own_machine { format!("{name}~{}", code.sha256) } else { name.clone() },
+        vm_id: format!("{name}~{}", code.sha256),
         runtime: "envoy.wasm.runtime.v8".to_owned(),
         code: Some(fetched(code)),
         environment_variables: (!host_keys.is_empty()).then_some(environment),

@@ -7,7 +7,7 @@ use super::{AddressKeys, Condition, alternatives, generic, header_option};
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::traffic::rate_limit::{GlobalRateLimit, RateLimitCost, RateLimitRule, RateLimitValueMetadata};
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::{ApiVersion, GrpcService, grpc_service};
@@ -42,7 +42,7 @@ fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<Http
     Ok(domains.iter().map(|domain| filter(domain, source, chained.listener)).collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, RouteOptions { listener, .. }: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
     // Direct responses and redirects aren't rate limited.
     let (Some(limit), Some(route::Action::Route(_))) = (limit(source), &route.action) else { return };
     let own = listener.core.name.as_str();

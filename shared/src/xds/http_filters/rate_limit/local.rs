@@ -5,7 +5,7 @@ use crate::api::backend_traffic_policy::rate_limit::XRateLimitHeadersOption;
 use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::traffic::rate_limit::{LocalRateLimit, RateLimitValue};
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::RuntimeFractionalPercent;
@@ -38,10 +38,10 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
     Ok(wanted.then(|| kind::filter(NAME, &config())).into_iter().collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, RouteOptions { listener, strict }: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
     // Direct responses and redirects aren't rate limited.
     if let (Some(limit), Some(route::Action::Route(_))) = (limit(source), &route.action) {
-        route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config(limit, listener, strict)));
+        route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config(limit, listener)));
     }
 }
 
@@ -59,7 +59,7 @@ fn limit(source: &HttpRoute) -> Option<&LocalRateLimit> {
     source.traffic.as_ref()?.rate_limit.as_ref()?.local.as_ref()
 }
 
-fn config(source: &LocalRateLimit, listener: &HttpListener, strict: bool) -> EnvoyLocalRateLimit {
+fn config(source: &LocalRateLimit, listener: &HttpListener) -> EnvoyLocalRateLimit {
     let LocalRateLimit { default, rules, default_x_rate_limit_option } = source;
     let no_headers = listener.headers.as_ref().is_some_and(|headers| headers.disable_rate_limit_headers)
         || *default_x_rate_limit_option == Some(XRateLimitHeadersOption::Off);
@@ -93,7 +93,7 @@ fn config(source: &LocalRateLimit, listener: &HttpListener, strict: bool) -> Env
     let counts_apart = descriptors.iter().flat_map(|it| &it.entries).any(|entry| entry.value.is_empty());
     EnvoyLocalRateLimit {
         // A route's config inherits nothing from the filter's, and Envoy's default is 20 values.
-        max_dynamic_descriptors: (strict && counts_apart).then(|| uint32(DISTINCT_VALUES)),
+        max_dynamic_descriptors: counts_apart.then(|| uint32(DISTINCT_VALUES)),
         stat_prefix: STAT_PREFIX.to_owned(),
         token_bucket: Some(bucket(default)),
         filter_enabled: Some(always()),

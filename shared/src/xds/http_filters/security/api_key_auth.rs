@@ -1,8 +1,9 @@
 //! API key authentication. The filter is disabled by default; each route that uses it sets its own keys.
 
+use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::security::api_key_auth::{ApiKeyAuth, ApiKeyCredential, ExtractFrom};
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::extensions::filters::http::api_key_auth::v3::{
@@ -17,16 +18,14 @@ const NAME: &str = "envoy.filters.http.api_key_auth";
 pub(in crate::xds) const KIND: Kind = Kind { route, ..Kind::new(NAME, chain) };
 
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
-    // Envoy requires options here although every route overrides them, so use the first route's.
-    let first = chained.routes.iter().find_map(|route| keys(route)).map(options);
-    Ok(first.map(|config| kind::disabled(NAME, &config)).into_iter().collect())
+    // Envoy takes from here whatever a route leaves unset, so no route's settings may be here.
+    let wanted = chained.routes.iter().any(|route| keys(route).is_some());
+    Ok(wanted.then(|| kind::disabled(NAME, &Filter::default())).into_iter().collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if let Some(auth) = keys(source) {
-        let Filter { credentials, key_sources, forwarding } = options(auth);
-        let config = ApiKeyAuthPerRoute { credentials, key_sources, forwarding, ..ApiKeyAuthPerRoute::default() };
-        route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));
+        route.typed_per_filter_config.insert(NAME.to_owned(), pack(&options(auth)));
     }
 }
 
@@ -34,14 +33,15 @@ fn keys(source: &HttpRoute) -> Option<&ApiKeyAuth> {
     source.security.as_ref()?.api_key_auth.as_deref()
 }
 
-fn options(source: &ApiKeyAuth) -> Filter {
+fn options(source: &ApiKeyAuth) -> ApiKeyAuthPerRoute {
     let ApiKeyAuth { credentials, extract_from, forward_client_id_header, sanitize } = source;
     let header = forward_client_id_header.clone().unwrap_or_default();
     let hide_credentials = sanitize.unwrap_or_default();
-    Filter {
+    ApiKeyAuthPerRoute {
         credentials: credentials.iter().map(credential).collect(),
         key_sources: extract_from.iter().flat_map(places).collect(),
         forwarding: (!header.is_empty() || hide_credentials).then_some(Forwarding { header, hide_credentials }),
+        ..ApiKeyAuthPerRoute::default()
     }
 }
 

@@ -10,7 +10,7 @@ use crate::ir::security::authorization::{Authorization, AuthorizationRule, Princ
 use crate::ir::traffic::rate_limit::CidrMatch;
 use crate::values::RegularExpression;
 use crate::values::regular_expression::of_path;
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::http_filters::security::{geo_ip, jwt};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::cel::{HttpAttributesCelMatchInput, cel_matcher};
@@ -53,8 +53,8 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
     Ok(wanted.then(|| kind::filter(NAME, &Rbac::default())).into_iter().collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, RouteOptions { strict, .. }: RouteOptions<'_>) {
-    if let Some(Ok(matcher)) = rules(source).map(|rules| rules_of_requests(rules, strict)) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+    if let Some(Ok(matcher)) = rules(source).map(rules_of_requests) {
         let config = RbacPerRoute { rbac: Some(Rbac { matcher: Some(matcher), ..Rbac::default() }) };
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));
     }
@@ -67,21 +67,21 @@ fn fault(source: &HttpRoute, listener: &HttpListener) -> Result<(), Invalid> {
         let message = "its rules ask where clients are, and the listener has no database that tells";
         return Err(Invalid::new("security.authorization", message));
     }
-    rules_of_requests(rules, true).map(drop)
+    rules_of_requests(rules).map(drop)
 }
 
 fn rules(source: &HttpRoute) -> Option<&Authorization> {
     source.security.as_ref()?.authorization.as_deref()
 }
 
-fn rules_of_requests(source: &Authorization, strict: bool) -> Result<Matcher, Invalid> {
+fn rules_of_requests(source: &Authorization) -> Result<Matcher, Invalid> {
     first_match(source, |rule| {
         let AuthorizationRule { name: _, action: _, operation, principal, cel } = rule;
         let Principal { client_cidrs, jwt, headers, client_ip_geo_locations } = principal;
         let mut all = Vec::new();
         if let Some(Operation { methods, path }) = operation {
             all.extend(any(methods.iter().map(|method| header_is(":method", method.as_str(), true)).collect()));
-            all.extend(path.as_ref().map(|path| path_is(path, strict)).transpose()?);
+            all.extend(path.as_ref().map(path_is).transpose()?);
         }
         all.extend(address_in(client_cidrs)?);
         all.extend(any(client_ip_geo_locations.iter().filter_map(geo_ip::predicate).collect()));
@@ -143,7 +143,7 @@ fn action(name: &str, source: AuthorizationAction) -> matcher::OnMatch {
 }
 
 /// Matches the `:path` header, which may include a query string.
-fn path_is(source: &PathMatch, strict: bool) -> Result<Predicate, Invalid> {
+fn path_is(source: &PathMatch) -> Result<Predicate, Invalid> {
     let PathMatch { r#type, value, invert } = source;
     let regex = |regex: String| {
         MatchPattern::SafeRegex(RegexMatcher {
@@ -153,8 +153,8 @@ fn path_is(source: &PathMatch, strict: bool) -> Result<Predicate, Invalid> {
     };
     let pattern = match r#type {
         None | Some(PathMatchType::PathPrefix) if value == "/" => MatchPattern::Prefix("/".to_owned()),
-        None | Some(PathMatchType::PathPrefix) => regex(of_path(value, true, strict)),
-        Some(PathMatchType::Exact) => regex(of_path(value, false, strict)),
+        None | Some(PathMatchType::PathPrefix) => regex(of_path(value, true)),
+        Some(PathMatchType::Exact) => regex(of_path(value, false)),
         Some(PathMatchType::RegularExpression) => {
             let fault = |fault| Invalid::new("security.authorization", format!("path {value:?}: {fault}"));
             regex(RegularExpression::new(value.as_str()).map_err(fault)?.as_str().to_owned())

@@ -1,8 +1,9 @@
 //! Basic authentication: one filter for each list of users, disabled until a route enables it.
 
+use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::security::basic_auth::BasicAuth;
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::extensions::filters::http::basic_auth::v3::{BasicAuth as Filter, BasicAuthPerRoute};
@@ -18,7 +19,7 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
     Ok(lists.into_iter().map(filter).collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if let Some(auth) = users(source) {
         let config = BasicAuthPerRoute { users: Some(inline_bytes(auth.users.as_slice())) };
         route.typed_per_filter_config.insert(filter_name(auth), pack(&config));

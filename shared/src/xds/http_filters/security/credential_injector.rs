@@ -1,9 +1,10 @@
 //! Credential injection: for a route, by a filter that only that route enables; for a backend, by an upstream filter on
 //! its cluster.
 
+use crate::ir::listener::http::HttpListener;
 use crate::ir::route::credential_injection::CredentialInjection;
 use crate::ir::route::http::HttpRoute;
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::pb::extensions::filters::http::credential_injector::v3::CredentialInjector;
 use crate::xds::message::pb::extensions::http::injected_credentials::generic::v3::Generic;
@@ -20,7 +21,7 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
     Ok(chained.routes.iter().filter_map(|route| route.credential_injection.as_deref()).map(filter).collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if let Some(injection) = source.credential_injection.as_deref() {
         kind::enable(route, filter_name(injection));
     }

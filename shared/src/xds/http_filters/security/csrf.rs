@@ -1,9 +1,10 @@
 //! CSRF protection. The listener's filter enforces nothing by itself; rules are configured per route.
 
 use crate::api::gateway_api::fraction::Fraction;
+use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::security::csrf::Csrf;
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::core::RuntimeFractionalPercent;
@@ -26,7 +27,7 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
     Ok(wanted.then(|| kind::filter(NAME, &config())).into_iter().collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if let Some(rules) = rules(source) {
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&policy(rules)));
     }

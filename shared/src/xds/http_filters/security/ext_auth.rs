@@ -4,7 +4,7 @@ use crate::ir::listener::http::HttpListener;
 use crate::ir::route::http::HttpRoute;
 use crate::ir::security::ext_auth::{BodyToExtAuth, ContextExtention, ExtAuth, GrpcExtAuthService, HttpExtAuthService};
 use crate::xds::cluster::external_service::{ExternalService, TIMEOUT};
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::metadata::NAMESPACE;
@@ -34,7 +34,7 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
     Ok(services.into_iter().filter_map(|auth| filter(auth).ok()).collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if let Some(auth) = decider(source) {
         let told = |ContextExtention { name, value }: &ContextExtention| {
             (name.clone(), String::from_utf8_lossy(value.as_slice()).into_owned())

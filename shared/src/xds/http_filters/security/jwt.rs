@@ -7,7 +7,7 @@ use crate::ir::route::http::HttpRoute;
 use crate::ir::security::jwt::{Jwt, JwtProvider, RemoteJwks};
 use crate::names::hash;
 use crate::xds::cluster::external_service::ExternalService;
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::{encode, pack, put_field};
 use crate::xds::message::pb::core::data_source::Specifier;
@@ -51,7 +51,7 @@ fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<Http
     Ok((!config.providers.is_empty()).then(|| kind::filter(NAME, &config)).into_iter().collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if let Some(Ok(Requirement { name, .. })) = tokens(source).map(requirement) {
         let config = PerRouteConfig { requirement_specifier: Some(RequirementSpecifier::RequirementName(name)) };
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));

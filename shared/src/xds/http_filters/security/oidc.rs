@@ -9,7 +9,7 @@ use crate::ir::security::jwt::Jwt;
 use crate::ir::security::oidc::{Oidc, OidcProvider};
 use crate::values::RegularExpression;
 use crate::xds::cluster::external_service::ExternalService;
-use crate::xds::http_filters::kind::{self, Kind, RouteOptions};
+use crate::xds::http_filters::kind::{self, Kind};
 use crate::xds::listener::source::{ChainListener, HcmSource};
 use crate::xds::message::encode::pack;
 use crate::xds::message::pb::extensions::filters::http::oauth2::v3::cookie_config::SameSite;
@@ -43,7 +43,7 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
     Ok(wanted.then(|| kind::filter(NAME, &OAuth2::default())).into_iter().collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: RouteOptions<'_>) {
+fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
     if let Some(Ok(config)) = login(source).map(|(oidc, security)| options(oidc, security)) {
         let config = OAuth2PerRoute { config: Some(config) };
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));

@@ -1,0 +1,144 @@
+//! Finds the running proxies that the agent would replace with an older Envoy, or would no longer update.
+
+use gateway_shared::api::envoy_gateway::defaults::ENVOY_PROXY_IMAGE;
+use gateway_shared::api::kubernetes::metadata::Object as _;
+use gateway_shared::gatewayapi::fleets::fleet::Fleet;
+use gateway_shared::gatewayapi::status::differences::Difference;
+use gateway_shared::gatewayapi::status::subjects::{Subject, SubjectKind};
+use gateway_shared::gatewayapi::translate::{Cache, translate};
+use gateway_shared::infra::render::render;
+use gateway_shared::names::{OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
+use gateway_shared::resources::Resources;
+use serde_json::Value;
+
+use super::checks::version::{Version, version};
+use crate::offline::Configuration;
+
+/// A difference for each Gateway whose proxies, among the `running` Deployments and DaemonSets, would get an image that
+/// isn't known to be at least as new as theirs, or can't be rendered and so would get no new image at all.
+pub(super) fn find(running: &[Value], resources: &Resources, configuration: &Configuration) -> Vec<Difference> {
+    if running.is_empty() {
+        return Vec::new();
+    }
+    let translation = translate(resources, &configuration.settings, &mut Cache::default());
+    let settings = configuration.infra();
+    let of_fleet = |fleet: &Fleet| {
+        let words = match render(&fleet.infra, &settings) {
+            // The Gateway's status says why, and is compared by itself.
+            _ if fleet.stays_as_it_is() => return None,
+            Ok(objects) => {
+                let (wanted, after) = objects.iter().find_map(|it| Some((&it.content, envoy_image(&it.content)?)))?;
+                let mut images = running.iter().filter(|it| owner(it) == owner(wanted)).filter_map(envoy_image);
+                images.find_map(|before| downgrade(before, after))?
+            }
+            Err(faults) => {
+                let fault = faults.first()?.to_string();
+                format!("its proxies would no longer be updated: {}", fault.trim_start_matches("proxy.config."))
+            }
+        };
+        let object = Subject::new(SubjectKind::Gateway, fleet.gateways.first()?.gateway.key());
+        Some(Difference { closes: false, object, words })
+    };
+    translation.fleets.values().filter_map(|fleet| of_fleet(fleet)).collect()
+}
+
+/// The values of a workload's owner labels.
+fn owner(workload: &Value) -> [Option<&Value>; 3] {
+    let labels = workload.pointer("/metadata/labels");
+    [OWNING_GATEWAY_NAMESPACE, OWNING_GATEWAY_NAME, OWNING_GATEWAY_CLASS].map(|label| labels?.get(label))
+}
+
+fn envoy_image(workload: &Value) -> Option<&str> {
+    let containers = workload.pointer("/spec/template/spec/containers")?.as_array()?;
+    containers.iter().find(|it| it.get("name").is_some_and(|name| name == "envoy"))?.get("image")?.as_str()
+}
+
+/// Describes the change of image, unless it is known not to lower the version.
+fn downgrade(before: &str, after: &str) -> Option<String> {
+    let change = match (envoy_version(before), envoy_version(after)) {
+        _ if before == after => return None,
+        (Some(before), Some(after)) if before <= after => return None,
+        (Some(_), Some(_)) => "would be downgraded",
+        _ => "may be downgraded",
+    };
+    let source = if after == ENVOY_PROXY_IMAGE { ", the agent's default" } else { "" };
+    Some(format!("its Envoy proxies {change} from {before} to {after}{source}"))
+}
+
+/// The version in an image's tag, such as `distroless-v1.39.6`.
+fn envoy_version(image: &str) -> Option<Version> {
+    let (_, tag) = image.split('@').next()?.rsplit('/').next()?.split_once(':')?;
+    // `v1.39-latest` has no patch version, and follows the newest one.
+    tag.split('-').filter(|part| part.matches('.').count() == 2).find_map(version)
+}
+
+#[cfg(test)]
+mod tests {
+    use gateway_shared::resources::decode;
+    use serde_json::json;
+
+    use super::*;
+
+    const EDGE: &str = "
+apiVersion: gateway.networking.k8s.io/v1
+kind: GatewayClass
+metadata: {name: eg}
+spec: {controllerName: gateway.envoyproxy.io/gatewayclass-controller}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: edge, namespace: shop}
+spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]}
+";
+
+    fn found(gateway: &str, image: &str) -> Vec<String> {
+        found_among(EDGE, gateway, image)
+    }
+
+    fn found_among(manifests: &str, gateway: &str, image: &str) -> Vec<String> {
+        let resources = decode::manifests("f", manifests).objects.into_iter().map(|found| found.object).collect();
+        let running = json!({
+            "metadata": {"labels": {OWNING_GATEWAY_NAMESPACE: "shop", OWNING_GATEWAY_NAME: gateway}},
+            "spec": {"template": {"spec": {"containers": [{"name": "envoy", "image": image}]}}},
+        });
+        let found = find(&[running], &resources, &Configuration::default());
+        found.into_iter().map(|it| format!("{}: {}", it.object, it.words)).collect()
+    }
+
+    #[test]
+    fn a_newer_envoy_is_listed_with_its_gateway() {
+        for image in ["envoyproxy/envoy:distroless-v1.39.10@sha256:00", "mirror:5000/envoy:v1.40.0"] {
+            let wanted = format!(
+                "Gateway shop/edge: its Envoy proxies would be downgraded from {image} to {ENVOY_PROXY_IMAGE}, the agent's default"
+            );
+            assert_eq!(found("edge", image), [wanted]);
+            assert!(found("another", image).is_empty());
+        }
+    }
+
+    #[test]
+    fn a_fleet_that_cant_be_rendered_is_listed() {
+        let reference =
+            "infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: p}}, listeners";
+        let proxy = "---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyProxy
+metadata: {name: p, namespace: shop}
+spec: {provider: {type: Kubernetes, kubernetes: {envoyDeployment: {pod: {labels: {control-plane: envoy-gateway}}}}}}";
+        let found = found_among(&(EDGE.replace("listeners", reference) + proxy), "edge", ENVOY_PROXY_IMAGE).concat();
+        assert!(found.contains("would no longer be updated: spec.provider.kubernetes.envoyDeployment"), "{found}");
+    }
+
+    #[test]
+    fn an_older_or_equal_envoy_is_no_difference_and_an_unknown_one_is() {
+        for image in
+            ["envoyproxy/envoy:distroless-v1.39.0", ENVOY_PROXY_IMAGE, &format!("{ENVOY_PROXY_IMAGE}@sha256:00")]
+        {
+            assert!(found("edge", image).is_empty(), "{image}");
+        }
+        for image in ["envoyproxy/envoy:distroless-dev", "envoyproxy/envoy:v1.39-latest", "mirror:5000/envoy@sha256:00"]
+        {
+            assert!(found("edge", image).concat().contains("may be downgraded"), "{image}");
+        }
+    }
+}

@@ -1,0 +1,184 @@
+# Intended differences from Envoy Gateway v1.9.0 in the golden cases; `make score` passes this file to `score --known`.
+#
+# `differences` is searched in each line that `score --diff` prints, and `cases` in LAYER/NAME. `why` is one of
+#   compat: TEXT                    TEXT begins a row of the table of differences in docs/compat.md
+#   no cluster stores this input:   followed by what is wrong with the input
+# Any other difference is a bug.
+
+# Kubernetes objects
+
+- why: 'compat: the default proxy image'
+  cases: ^infra/
+  differences: 'containers\[0\]\.image: want "(.*):distroless-v1\.39\.0", got "\1:distroless-v1\.39\.6"$'
+- why: 'compat: OIDC cookies'
+  cases: ^infra/
+  differences: 'static_layer\.envoy\.reloadable_features\.oauth2_use_gcm_encryption: not wanted, got true$'
+- why: 'compat: `securityContext` of the Envoy container'
+  cases: ^infra/
+  differences: 'containers\[[01]\]\.securityContext\.(capabilities|runAsGroup|runAsUser|runAsNonRoot|seccompProfile): not wanted, got (\{"drop": \["ALL"\]\}|65532|1000|true|\{"type": "RuntimeDefault"\})$'
+
+# xDS
+
+- why: 'compat: a key server, token endpoint or dynamic module that is given by an `https` URL alone'
+  differences: '^clusters \S+_\d+\.transportSocket\..*\.validationContext\.matchTypedSubjectAltNames: not wanted'
+- why: 'compat: the listener''s API key filter'
+  cases: ^xds/(api-key|securitypolicy-|.*-with-securitypolicy|custom-filter-order)
+  differences: '^listeners .*\.httpFilters\[\d+\]\.typedConfig\.(credentials|keySources|forwarding): missing'
+- why: 'compat: a Wasm module that changes'
+  differences: '\.vmConfig\.vmId: want "(.*)", got "\1~'
+- why: 'compat: a Backend of type `DynamicResolver`'
+  differences: '\.dnsCacheConfig\.(name: want "(.*)", got "\2-protected"$|resolvedAddressFilter: not wanted)'
+- why: 'compat: HTTPS listeners of one port whose certificates overlap'
+  differences: '^listeners .*\.commonTlsContext\.alpnProtocols(: 1 items wanted, got 2|\[0\]: want "http/1\.1", got "h2")$|^routes \S+\.virtualHosts: not wanted, got .*/misdirected'
+- why: 'compat: HTTPS listeners of one port whose certificates overlap'
+  cases: ^xds/(http3|listener-overlapping-tls-config|listenerset-)
+  differences: '^routes \S+/https\S*\.virtualHosts: 1 items wanted, got 2$'
+- why: 'compat: a secret that several filter chains use'
+  cases: ^xds/(backend-with-auto-san-sni|http3$|mutual-tls-forward-client-certificate|tls-route-termination)
+  differences: '^secrets: \d+ resources wanted, got \d+$'
+- why: 'compat: weights of backends beside `consistentHash`'
+  differences: '\.loadBalancingPolicy\.policies\[0\]\..*\.(localityWeightedLbConfig: not wanted, got \{\}|localityLbConfig: not wanted, got \{"localityWeightedLbConfig": \{\}\})$'
+- why: 'compat: weights of backends beside `consistentHash`'
+  differences: '\.fallbackPolicy\.policies\[0\]\.typedExtensionConfig\.(name: want ".*client_side_weighted_round_robin", got ".*wrr_locality"|typedConfig\.(@type: want .*ClientSideWeightedRoundRobin", got .*WrrLocality"|(endpointPickingPolicy|tableSize): not wanted|(blackoutPeriod|enableOobLoadReport|errorUtilizationPenalty|metricNamesForComputingUtilization|oobReporting\w+|slowStartConfig|weight\w+Period): missing))'
+- why: 'compat: geolocation headers that a client sends'
+  cases: ^xds/(geoip|securitypolicy-|.*-with-securitypolicy)
+  differences: '\.earlyHeaderMutationExtensions: not wanted'
+- why: 'compat: a local limit for each `Distinct` value'
+  differences: '\.maxDynamicDescriptors: not wanted, got 10000$'
+- why: 'compat: health checks without a `hostname`'
+  differences: '\.httpHealthCheck\.host: want "\*[^"]*", got "[^*"]+"$'
+- why: 'compat: a path or prefix in `authorization`'
+  differences: '\.http\.rbac\..*\.safeRegex\.regex: want .*#\.\*\|;\.\*\|\$\)", got .*#\\\\C\*\|;\\\\C\*\|\$\)"$'
+- why: 'compat: attributes of a cookie for consistent hashing'
+  differences: '\.hashPolicy\[0\]\.cookie\.attributes\[\d\]\.(name: want "\w+", got "\w+"|value: (missing|not wanted))'
+  cases: ^xds/.*-\d{4}$
+- why: 'compat: an EnvoyPatchPolicy with a patch that fails'
+  cases: ^xds/jsonpatch-(add-op-without-value|move-op-with-value|system-truststore-enforcement)$
+  differences: '^listeners first-listener\.filterChains\[0\]\.filters\[0\]\.typedConfig\.httpFilters|^secrets(: 2 resources wanted, got 1| other-secret: missing)'
+- why: 'compat: a value that breaks a rule of Envoy''s definitions'
+  cases: ^xds/http-route-partial-invalid$
+  differences: '^routes first-listener\.virtualHosts\[0\]\.routes\[1\]\.|^clusters(: 1 resources wanted, got 2| invalid-route-dest: not wanted)'
+- why: 'compat: a value that breaks a rule of Envoy''s definitions'
+  differences: '^exit 1: .*(a limit of no requests, or in no time|whose health_checks\[0\]\.interval isn''t above 0)'
+- why: 'compat: a regular expression that is right in Go'
+  cases: ^xds/cors$
+  differences: '^exit 65: .*allowOrigins\[0\]\.safeRegex: there is nothing to repeat'
+- why: 'no cluster stores this input: a number as the value of a header'
+  cases: ^xds/authorization-http-header$
+  differences: '^exit 65: .*invalid type: integer `123`, expected a string'
+- why: 'no cluster stores this input: two destinations with one name and different address types'
+  cases: ^xds/ext-auth-(backend|recomputation|body)$
+  differences: '^endpoints(: 3 resources wanted, got 4| securitypolicy/\S+/grpc-backend: not wanted)'
+
+# Statuses and IR: rules
+
+- why: 'compat: `extAuth` that is merged with `extAuth` above it'
+  differences: '\.security\.extAuth\.name: want "(.*)", got "\1/with/'
+- why: 'compat: paths in selectors of rate limits'
+  differences: '\.rateLimit\..*\.pathMatch\.safeRegex: want .*#\.\*\|;\.\*\|\$\)", got .*#\\\\C\*\|;\\\\C\*\|\$\)"$'
+- why: 'compat: TCP keepalive values'
+  differences: '\.tcpKeepalive(\.probes: want \d{3,}, got 127|\.(idleTime|interval): want \d{5,}, got 32767|\.\w+: missing, want 0|: missing, want \{("\w+": 0(, )?)+\})$'
+- why: 'compat: a SecurityPolicy on a TCPRoute'
+  cases: ^translate/(securitypolicy-.*tcp|.*-with-securitypolicy-on-tcproute)
+  differences: '\.tcp\[\d\]\.routes\[0\]\.(destination\.settings: missing|authorization: not wanted)'
+- why: 'compat: `apiKeyAuth` whose Secrets hold no key'
+  cases: ^translate/securitypolicy-.*-\d{4}$
+  differences: '\.security(\.apiKeyAuth)?: missing, want (\{"apiKeyAuth": )?\{"extractFrom"'
+- why: 'compat: `sessionPersistence` of a GRPCRoute'
+  cases: ^translate/grpcroute-rules-
+  differences: '\.sessionPersistence: not wanted'
+- why: 'compat: mirrors of a GRPCRoute'
+  cases: ^translate/grpcroute-rules-
+  differences: '\.mirrors(: not wanted|\[\d\]\.destination\.(settings\[0\]\.)?name: want "grpcroute/)|\.routes\[\d+\]\.(destination: not wanted|directResponse: missing)|^status GRPCRoute/app/rpc: parents\[0\]\.conditions(: 2 items wanted, got 3|\[1\]\.(reason: want "(BackendNotFound|RefNotPermitted)"|status: want "False"|type: want "ResolvedRefs", got "BackendsAvailable"))'
+- why: 'compat: a `DynamicResolver` beside other backends of a GRPCRoute'
+  cases: ^translate/backend-.*-in-grpcroute-
+  differences: '^status GRPCRoute/app/rpc: parents\[0\]\.conditions\[1\]\.(reason: want "ResolvedRefs", got "InvalidBackendRef"|status: want "True")|\.routes\[0\]\.(destination: missing.*isDynamicResolver|directResponse: not wanted)'
+- why: 'compat: `backendUtilization` in a policy on a ListenerSet'
+  cases: ^translate/backendtrafficpolicy-.*set
+  differences: '\.removeResponseHeaders: not wanted, got \["endpoint-load-metrics", "endpoint-load-metrics-bin"\]$'
+- why: 'compat: `http10.useDefaultHost` without a host to use'
+  cases: ^translate/clienttrafficpolicy-.*-(0043|0091|0234)$
+  differences: '\.routes\[\d\]\.directResponse(: missing, want \{"statusCode": 500\}|\.statusCode: want 500, got 503)$|\.http\[\d\]\.timeout: not wanted'
+- why: 'compat: a policy that is merged at a listener that isn''t served'
+  cases: ^translate/backendtrafficpolicy-.*-merged-on-tlsroute-
+  differences: '^status BackendTrafficPolicy/app/policy: ancestors(: 2 items wanted, got 1|\[0\]\.(ancestorRef\.sectionName: missing|conditions\[0\]\.\w+: want "Merged"))'
+- why: 'compat: a listener of a ListenerSet that loses its hostname to another one'
+  cases: ^translate/listenerset-.*-\d{4}$
+  differences: '\.attachedRoutes: want 0, got 1$|^status HTTPRoute/\S+ parents\[[01]\]\.conditions\[0\]\.(reason: want "NoMatchingListenerHostname"|status: want "False")|\.http\[\d\]\.routes: not wanted'
+- why: 'compat: objects that extension servers get'
+  cases: ^translate/ext-
+  differences: '\.(extensionServerPolicies|extensionRefs)\[\d\]\.object\.status: missing'
+- why: 'compat: statuses inside the IR'
+  differences: '\.envoyPatchPolicies\[\d\]\.status\.ancestors\[0\]\.conditions\[0\]\.message: missing|^infraIR \S+\.proxy\.config\.status: missing.*"kind": "GatewayClass"'
+
+# Statuses and IR: single cases
+
+- why: 'compat: the order of objects in a file'
+  cases: ^translate/(mergebackends-.*|securitypolicy-with-extauth-path-override)$
+  differences: '\.endpoints\[\d\]\.host: want "(7\.7\.7\.[789]|8\.8\.8\.8)", got "(7\.7\.7\.[789]|8\.8\.8\.8)"$'
+- why: 'compat: the order of objects in a file'
+  cases: ^translate/httproute-(default-)?order-by-creation-date
+  differences: '\.http\[0\]\.routes\[\d\]\.(destination\.)?(name|pathMatch\.prefix|metadata\.name(space)?|settings\[0\]\.(name|metadata\.name(space)?|endpoints\[0\]\.host)): want'
+- why: 'compat: the order of objects in a file'
+  cases: ^translate/envoypatchpolicy-valid(-merge-gateways)?$
+  differences: '\.envoyPatchPolicies\[[01]\]\.(name|jsonPatches\[0\]\.operation\.(path|value)): want'
+- why: 'compat: the order of objects in a file'
+  cases: ^translate/\w+policy-status-conditions$
+  differences: '^status \w+/envoy-gateway/(also-)?target-httproute-in-gateway-1: |\.http\[0\]\.routes\[0\]\.(metadata\.policies\[0\]\.name: want|security: missing)'
+- why: 'compat: a policy on both a Gateway and its route'
+  cases: ^translate/\w+policy-status-conditions-truncated$
+  differences: 'override-truncated-ancestors: ancestors\[15\]\.conditions'
+- why: 'compat: a Namespace that isn''t among the inputs'
+  cases: ^translate/tlsroute-invalid-reference-grant$
+  differences: 'attachedRoutes: want 0, got 1$|^status TLSRoute/\S+ parents\[0\]\.conditions\[0\]\.|\.tcp\[0\]\.routes: not wanted'
+- why: 'compat: a Namespace that isn''t among the inputs'
+  cases: ^translate/\w+policy-status-conditions$
+  differences: '^status Gateway/another-namespace/\S+ listeners\[0\]\.attachedRoutes: want 0, got 1$|^status HTTPRoute/another-namespace/\S+ parents\[0\]\.conditions\[0\]\.|^xdsIR another-namespace/\S+\.http\[0\]\.routes: not wanted'
+- why: 'compat: the policies that the metadata of a TLSRoute names'
+  cases: ^translate/mergebackends-tls-demerge-listener-btp-divergence-no-sectionname$
+  differences: '\.tcp\[1\]\.routes\[0\]\.(destination\.)?metadata\.policies: missing'
+- why: 'compat: `apiKeyAuth` whose Secrets hold no key'
+  cases: ^translate/securitypolicy-.*-(0169|0509|1520)$
+  differences: '^status SecurityPolicy/(app/policy: ancestors\[0\]\.conditions\[0\]|infra/above: ancestors\[0\]\.conditions\[1\])\.|\.routes\[\d\]\.directResponse(: not wanted|\.statusCode: want 503, got 500)'
+- why: 'compat: ciphers, curves and signature algorithms that Envoy doesn''t have'
+  cases: ^translate/clienttrafficpolicy-(for-tcp-listeners|tls-settings)$
+  differences: '^status ClientTrafficPolicy/envoy-gateway/target-gateway-1: |^xdsIR envoy-gateway/gateway-1\.(http|tcp)\[0\]\.'
+- why: 'compat: ciphers, curves and signature algorithms that Envoy doesn''t have'
+  cases: ^translate/(backend-tls-settings|envoyproxy-tls-settings(-invalid-ns)?)$
+  differences: ': missing|^status (Gateway|GatewayClass|EnvoyProxy)/'
+- why: 'compat: certificates with keys that Envoy doesn''t take'
+  cases: ^translate/gateway-with-listener-with-valid-tls-configuration$
+  differences: '^status Gateway/envoy-gateway/gateway-1: listeners\[0\]\.conditions|\.(http|listeners): missing'
+- why: 'compat: a certificate in the Secret `envoy` that doesn''t match its key'
+  cases: ^translate/[a-z-]+$
+  differences: '\.globalResources\.envoyClientCertificate: missing'
+- why: 'compat: a certificate in the Secret `envoy` that doesn''t match its key'
+  cases: ^translate/backendtrafficpolicy-(strategic-merge-(global-ratelimit|only-httproute-rl)|with-(ratelimit-(both-type|per-rule-headers)|shared-ratelimit))$
+  differences: '^status BackendTrafficPolicy/|\.routes\[\d\]\.(directResponse: not wanted|(traffic|metadata\.policies|useClientProtocol)\S*: missing)'
+- why: 'compat: a certificate in the Secret `envoy` that doesn''t match its key'
+  cases: ^translate/backendtrafficpolicy-strategic-merge-only-httproute-rl$
+  differences: '\.http\[0\]\.routes\[0\]\.(metadata\.policies\[0\]|traffic)\.'
+- why: 'compat: a Lua script that can''t be loaded'
+  cases: ^translate/envoyextensionpolicy-with-invalid-lua-validation-disabled$
+  differences: '^status EnvoyExtensionPolicy/default/policy-for-http-route: |\.routes\[0\]\.(directResponse: not wanted|envoyExtensions: missing)'
+- why: 'compat: a set of keys that can''t be read'
+  cases: ^translate/securitypolicy-with-jwt-local-jwks$
+  differences: '^status SecurityPolicy/|\.routes\[\d\]\.(directResponse: not wanted|security: missing)'
+- why: 'compat: a value that breaks a rule of Envoy''s definitions'
+  cases: ^translate/(backendtrafficpolicy-status-fault-injection|securitypolicy-ext-auth-on-listenerset-0990)$
+  differences: '^status \w+Policy/\S+/policy(-for-gateway)?: ancestors\[0\]\.conditions\[0\]\.|\.routes\[0\]\.(directResponse: not wanted|(traffic|security|metadata\.policies): missing)'
+- why: 'no cluster stores this input: `backoff` for `backOff`, or a `lookupFamily` that isn''t in the CRD'
+  cases: ^translate/(backendtrafficpolicy-(with-retries|dns-lookup-family)|httproute-retry)$
+  differences: '^status BackendTrafficPolicy/|\.routes\[\d\]\.(directResponse: not wanted|(traffic|metadata\.policies)\S*: )'
+- why: 'no cluster stores this input: two objects with one name'
+  cases: ^translate/(clienttrafficpolicy-invalid-settings|httproute-with-urlrewrite-hostname-filter-invalid)$
+  differences: 'attachedRoutes: want (1, got 0|10, got 9)$|\.http\[0\]\.routes(: 10 items wanted, got 9|\[8\]\.)'
+- why: 'no cluster stores this input: the class names another namespace than that of the EnvoyProxy it is said to use'
+  cases: ^translate/envoyproxy-for-gatewayclass$
+  differences: '^status EnvoyProxy/envoy-gateway/invalid: missing$'
+- why: 'no cluster stores this input: the wanted IR has an endpoint, 8.8.8.7, that is in no EndpointSlice of the input'
+  cases: ^translate/securitypolicy-with-extauth-weighted-backendrefs$
+  differences: '\.extAuth\.grpc\.destination\.settings\[1\]\.endpoints: 2 items wanted, got 1$'
+- why: 'no cluster stores this input: `externals.yaml` gives the module another checksum than the wanted IR has'
+  cases: ^translate/envoyextensionpolicy-with-wasm-env-vars$
+  differences: '\.wasms\[2\]\.httpWasmCode\.(servingURL|sha256): want'
