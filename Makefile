@@ -2,12 +2,10 @@
 
 export PROFILES TESTS FEATURES MODE INSTALL LOG
 CORPUS ?= ../shared/corpus
+PAIRS ?= $(CORPUS)/../pairs
 PYTHON := .venv/bin/python
 TARGET := $(or $(CARGO_TARGET_DIR),target)
-
-# The golden cases of what is built so far.
-TRANSLATE_NOW := ^(httproute|gateway)-
-XDS_NOW := ^(http-route|http2|http1|simple-tls|tls-|multiple-listeners|ready|empty|cors|retry|timeout|headers|httproute)
+SCORE := $(PYTHON) $(CORPUS)/score --bin $(TARGET)/debug/kubectl-gateway --known tests/golden/known.yaml --diff 5
 
 .DEFAULT_GOAL := help
 .PHONY: help demo build size image release test fuzz mistakes test-cluster test-krew conformance lint bench score values envoy-accepts
@@ -72,11 +70,10 @@ bench: ## What a translation costs at 1,000, 5,000 and 20,000 routes and with ma
 	@$(TARGET)/release/bench
 	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TARGET)/release/bench_answers
 
-score: $(PYTHON) ## How many golden cases agree (they lie beside the project), and whether that is enough
+score: $(PYTHON) ## Check that all golden cases agree, apart from the differences in tests/golden/known.yaml
 	cargo build --locked --workspace --bins
-	$(PYTHON) $(CORPUS)/score --bin target/debug/kubectl-gateway --layer translate --only '$(TRANSLATE_NOW)' --min-translate 90
-	$(PYTHON) $(CORPUS)/score --bin target/debug/kubectl-gateway --layer xds --only '$(XDS_NOW)' --min-xds 90
-	$(PYTHON) $(CORPUS)/score --bin target/debug/kubectl-gateway --layer infra --min-infra 97
+	$(SCORE) --corpus $(CORPUS) --min-translate 100 --min-xds 100 --min-infra 100
+	$(SCORE) --corpus $(PAIRS) --min-translate 100 --min-xds 100
 
 $(PYTHON):
 	python3 -m venv .venv
