@@ -23,6 +23,7 @@ mod malformed;
 mod namespace_mode;
 mod night;
 mod outage;
+mod security;
 mod served;
 mod suite;
 mod take_over;
@@ -50,6 +51,7 @@ const TESTS: &[Test] = &[
     Test::new("merge_gateways", |cluster| Box::pin(fleet::merged_gateways_share_one_fleet(cluster))),
     Test::new("scaling", |cluster| Box::pin(fleet::an_autoscaler_owns_the_replicas(cluster))),
     Test::new("limits", |cluster| Box::pin(limits::counted_for_all_proxies(cluster))),
+    Test::new("security", |cluster| Box::pin(security::tenants_stay_within_their_bounds(cluster))),
     Test::new("extension_server", |cluster| Box::pin(extension_server::kinds_of_its_own_change_traffic(cluster))),
     Test::new("malformed", |cluster| Box::pin(malformed::one_of_each_kind_stops_nobody(cluster))),
     Test::new("certificates", |cluster| Box::pin(certificates::rotation_under_load(cluster))),

@@ -92,7 +92,7 @@ pub(crate) async fn a_layout_of_envoy_gateway(cluster: Arc<Cluster>) -> anyhow::
 }
 
 /// Ends requests without the key; at no moment may one of them have passed.
-async fn all_refused(intruder: Load) -> anyhow::Result<()> {
+pub(crate) async fn all_refused(intruder: Load) -> anyhow::Result<()> {
     let tally = intruder.stop().await;
     println!("  without the key: {} of {} requests refused", tally.failed.len(), tally.total());
     let other = tally.failed.iter().find(|why| !why.starts_with("401: "));
@@ -103,7 +103,7 @@ async fn all_refused(intruder: Load) -> anyhow::Result<()> {
 }
 
 /// A route that wants an API key.
-fn guard(namespace: &str) -> String {
+pub(crate) fn guard(namespace: &str) -> String {
     let route =
         route(namespace, "guarded", "guarded").replace(&format!("[{namespace}."), &format!("[guarded.{namespace}."));
     format!(

@@ -1,0 +1,138 @@
+//! Authentication and tenant isolation in a cluster, while an open route of the same Gateway keeps serving.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use anyhow::{Context as _, ensure};
+use gateway_tests::client::{Answer, Ask, get};
+use gateway_tests::load::Load;
+use gateway_tests::oidc::{cookies, provider};
+use serde_json::json;
+
+use crate::cluster::{Cluster, PATIENCE, answered, eventually, home, route};
+use crate::outage::none_failed;
+use crate::take_over::{all_refused, guard};
+
+const NAMESPACE: &str = "tenant";
+
+pub(crate) async fn tenants_stay_within_their_bounds(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+    let address = cluster.serving(NAMESPACE).await?;
+    let load = Load::on(1, address, &home(NAMESPACE));
+    a_login_is_required(&cluster, address).await?;
+
+    let guarded = get("guarded.tenant.example.com/");
+    cluster.kubectl.apply(&[&guard(NAMESPACE)]).await?;
+    responds(address, &guarded, 401).await?;
+    let intruder = Load::on(1, address, &guarded);
+    answered(address, &guarded.clone().header("x-api-key", "sesame")).await?;
+    for words in [&["explain", "httproute/login"][..], &["explain", "httproute/guarded"], &["status"]] {
+        reported(&cluster, words, 0, "").await?;
+    }
+
+    the_control_planes_key_is_refused(&cluster).await?;
+    a_field_of_a_newer_gateway_api_fails_closed(&cluster, address).await?;
+    all_refused(intruder).await?;
+    none_failed(load, "beside protected and refused objects").await?;
+    cluster.forget(NAMESPACE).await
+}
+
+async fn a_login_is_required(cluster: &Cluster, address: SocketAddr) -> anyhow::Result<()> {
+    let host = cluster.own_address().await?;
+    let issuer = SocketAddr::new(host, provider(host).await.0);
+    let policy = format!(
+        "apiVersion: v1
+kind: Secret
+metadata: {{name: client, namespace: {NAMESPACE}}}
+stringData: {{client-secret: known to both}}
+---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: SecurityPolicy
+metadata: {{name: login, namespace: {NAMESPACE}}}
+spec:
+  targetRefs: [{{group: gateway.networking.k8s.io, kind: HTTPRoute, name: login}}]
+  oidc: {{clientID: shop, clientSecret: {{name: client}}, provider: {{issuer: 'http://{issuer}'}}}}"
+    );
+    let login = route(NAMESPACE, "login", "login").replace("[tenant.", "[login.tenant.");
+    cluster.kubectl.apply(&[&policy, &login]).await?;
+
+    let page = get("login.tenant.example.com/");
+    let redirect = responds(address, &page, 302).await?;
+    let location = redirect.header("location").unwrap_or_default();
+    let state = location.split(['?', '&']).find_map(|part| part.strip_prefix("state=")).context("no state")?;
+    let callback = get(&format!("login.tenant.example.com/oauth2/callback?code=c&state={state}"));
+    let session = cookies(&responds(address, &callback.header("cookie", &cookies(&redirect)), 302).await?);
+    ensure!(session.contains("=gcm."), "the tokens aren't encrypted with AES-GCM: {session}");
+    answered(address, &page.header("cookie", &session)).await.map(drop)
+}
+
+/// The Gateway is refused with the field, and its proxies stay as they are.
+async fn the_control_planes_key_is_refused(cluster: &Cluster) -> anyhow::Result<()> {
+    let before = cluster.of_gateway("deployment", NAMESPACE, "edge").await?;
+    let proxy = format!(
+        "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyProxy
+metadata: {{name: own, namespace: {NAMESPACE}}}
+spec:
+  provider:
+    type: Kubernetes
+    kubernetes: {{envoyDeployment: {{pod: {{volumes: [{{name: key, secret: {{secretName: envoy-gateway}}}}]}}}}}}"
+    );
+    cluster.kubectl.apply(&[&proxy]).await?;
+    let parameters = json!({"parametersRef": {"group": "gateway.envoyproxy.io", "kind": "EnvoyProxy", "name": "own"}});
+    patch_gateway(cluster, json!({"op": "add", "path": "/spec/infrastructure", "value": parameters})).await?;
+    reported(cluster, &["explain", "gateway/edge"], 1, "pod.volumes[0].secret.secretName").await?;
+    let after = cluster.of_gateway("deployment", NAMESPACE, "edge").await?;
+    ensure!(after["spec"] == before["spec"], "the Deployment changed: {}", after["spec"]);
+    patch_gateway(cluster, json!({"op": "remove", "path": "/spec/infrastructure"})).await
+}
+
+/// Adds `listeners[].filters` to the CRD, as Gateway API 1.7 does, and uses it on a second listener.
+async fn a_field_of_a_newer_gateway_api_fails_closed(cluster: &Cluster, address: SocketAddr) -> anyhow::Result<()> {
+    let kubectl = &cluster.kubectl;
+    let path = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/listeners/items/properties/filters";
+    let schema = json!({"type": "array", "items": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
+    let patch_crd = async |operation: serde_json::Value| {
+        let patch = json!([operation]).to_string();
+        kubectl.run(&["patch", "crd", "gateways.gateway.networking.k8s.io", "--type=json", "-p", &patch]).await
+    };
+    patch_crd(json!({"op": "add", "path": path, "value": schema})).await?;
+
+    let admin = get("admin.tenant.example.com/");
+    let listener = json!({"name": "admin", "hostname": "admin.tenant.example.com", "protocol": "HTTP", "port": 80});
+    patch_gateway(cluster, json!({"op": "add", "path": "/spec/listeners/-", "value": listener})).await?;
+    kubectl.apply(&[&route(NAMESPACE, "admin", "admin").replace("[tenant.", "[admin.tenant.")]).await?;
+    answered(address, &admin).await?;
+    let filters = json!([{"type": "ExternalAuth"}]);
+    patch_gateway(cluster, json!({"op": "add", "path": "/spec/listeners/1/filters", "value": filters})).await?;
+    responds(address, &admin, 500).await?;
+    reported(cluster, &["explain", "httproute/admin"], 1, "spec.listeners[1].filters").await?;
+
+    patch_gateway(cluster, json!({"op": "remove", "path": "/spec/listeners/1/filters"})).await?;
+    answered(address, &admin).await?;
+    patch_crd(json!({"op": "remove", "path": path})).await.map(drop)
+}
+
+async fn patch_gateway(cluster: &Cluster, operation: serde_json::Value) -> anyhow::Result<()> {
+    let patch = json!([operation]).to_string();
+    cluster.kubectl.run(&["patch", "gateway", "edge", "-n", NAMESPACE, "--type=json", "-p", &patch]).await.map(drop)
+}
+
+/// Waits for a response with this status.
+async fn responds(address: SocketAddr, ask: &Ask, status: u16) -> anyhow::Result<Answer> {
+    eventually(&format!("status {status}"), PATIENCE, async || {
+        let answer = ask.at(address).await?;
+        ensure!(answer.status == status, "{}: {}", answer.status, answer.body);
+        Ok(answer)
+    })
+    .await
+}
+
+/// Waits until the plugin exits with `code` and prints `text`.
+async fn reported(cluster: &Cluster, words: &[&str], code: i32, text: &str) -> anyhow::Result<()> {
+    eventually(&words.join(" "), PATIENCE, async || {
+        let said = cluster.kubectl.say(&[&["gateway"], words, &["-n", NAMESPACE, "-o", "json"]].concat()).await?;
+        ensure!(said.code == code && said.out.contains(text), "exit code {}:\n{}{}", said.code, said.out, said.err);
+        Ok(())
+    })
+    .await
+}
