@@ -37,9 +37,11 @@ release: ## Archives, checksums and krew manifests of the plugin, in dist/ (RELE
 test-krew: ## Install, run and uninstall the plugin with the real krew
 	hack/test-krew.sh
 
-test: ## All tests, those against the real Envoy included
-	@envoy=$$(hack/get-envoy.sh) && limits=$$(hack/get-ratelimit.sh) && if [ -n "$$limits" ]; then export RATELIMIT_BINARY="$$limits"; fi && \
-	ENVOY_BINARY="$$envoy" cargo test --locked --workspace
+test: ## All tests that need neither golden cases nor a cluster; installs Envoy, Redis, the rate limit service and Chromium
+	@echo "installing what is missing: Envoy and the rate limit service into .envoy/; as root, Debian's redis-server and chromium"
+	@hack/get-browser.sh && envoy=$$(hack/get-envoy.sh) && limits=$$(hack/get-ratelimit.sh) && \
+	ENVOY_BINARY="$$envoy" RATELIMIT_BINARY="$$limits" cargo test --locked --workspace
+	@echo "not run: the tests shown as ignored, and the golden cases (make score); the tests in a cluster (make test-cluster)"
 
 mistakes: ## What people get wrong, what explain says about it, and whether its fix works ([MISTAKE=port])
 	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" \
@@ -61,7 +63,25 @@ test-cluster: ## The tests in a real cluster, made on this machine or the one of
 conformance: ## The official suite in a cluster ([PROFILES=…] [TESTS=…] [FEATURES=claimed], see docs/conformance.md)
 	tests/cluster/conformance/run.sh
 
-lint: ## Format and lints, warnings denied
+# The scripts in UNLINTED are exempt. Every other script is checked.
+UNLINTED := .ci/run tests/cluster/conformance/run.sh $(addprefix hack/,cluster.sh get-browser.sh get-envoy.sh \
+	get-ratelimit.sh image.sh release.py size.py static-agent.sh strip.sh test-cluster.sh test-krew.sh)
+SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* hack/* tests/cluster/* tests/cluster/*/*))
+LINT_PYTHON := tests/cluster/cluster tests/cluster/bench $(filter %.py,$(SCRIPTS))
+LINT_SHELL := $(filter %.sh,$(SCRIPTS))
+
+.venv/linters: hack/lint-requirements.txt | $(PYTHON)
+	$(PYTHON) -m pip install --quiet --disable-pip-version-check -r $<
+	touch $@
+
+.PHONY: lint-scripts
+lint-scripts: .venv/linters ## Only the scripts: ruff, mypy and shellcheck
+	.venv/bin/ruff format --check $(LINT_PYTHON)
+	.venv/bin/ruff check $(LINT_PYTHON)
+	.venv/bin/mypy $(LINT_PYTHON)
+	$(if $(LINT_SHELL),.venv/bin/shellcheck $(LINT_SHELL))
+
+lint: lint-scripts ## Format and lints, warnings denied
 	cargo fmt --all --check
 	cargo clippy --workspace --all-targets --locked -- -D warnings
 
@@ -72,6 +92,7 @@ bench: ## What a translation costs at 1,000, 5,000 and 20,000 routes and with ma
 
 score: $(PYTHON) ## Check that all golden cases agree, apart from the differences in tests/golden/known.yaml
 	cargo build --locked --workspace --bins
+	CORPUS=$(abspath $(CORPUS)) cargo test --locked --workspace --test api_fields --test crds --test ir_round_trip -- --ignored
 	$(SCORE) --corpus $(CORPUS) --min-translate 100 --min-xds 100 --min-infra 100
 	$(SCORE) --corpus $(PAIRS) --min-translate 100 --min-xds 100
 

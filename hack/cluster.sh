@@ -11,13 +11,13 @@
 #   hack/cluster.sh exec CMD ...  runs CMD where the cluster's addresses are reachable, with KUBECONFIG set
 #   hack/cluster.sh down          takes down what `up` brought up
 #
-# CLUSTER names the program that makes a cluster on this machine (../shared/cluster/cluster). A cluster named by
+# CLUSTER names the program that makes a cluster on this machine (tests/cluster/cluster). A cluster named by
 # KUBECONFIG pulls its images itself, except gateway-agent's: a kind cluster (KIND_CLUSTER_NAME) is handed it, another
 # one finds it in a registry under the name AGENT_IMAGE.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-CLUSTER=${CLUSTER:-../shared/cluster/cluster}
+CLUSTER=${CLUSTER:-tests/cluster/cluster}
 AGENT_IMAGE=${AGENT_IMAGE:-ghcr.io/gateway-agent/gateway-agent:v$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)}
 ENVOY_IMAGE=docker.io/envoyproxy/envoy:distroless-v1.39.6
 ECHO_IMAGE=registry.k8s.io/gateway-api/echo-basic

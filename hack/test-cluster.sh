@@ -4,13 +4,14 @@
 #
 #   hack/test-cluster.sh [NAME ...]
 #
-# KEEP=1 leaves the cluster up. Where no cluster can be had, it says why in one line and does nothing.
+# KEEP=1 leaves the cluster up. Where no cluster can be had, it says what is missing and fails.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 if ! which=$(hack/cluster.sh where 2>&1); then
-  echo "skipped: tests in a cluster: $which"
-  exit 0
+  echo "error: no cluster for the tests: $which" >&2
+  echo "See tests/cluster/README.md for the requirements of the local cluster, and for how to use kind." >&2
+  exit 1
 fi
 echo "tests in $which"
 target=$(readlink -f "${CARGO_TARGET_DIR:-target}")

@@ -1,0 +1,1 @@
+"""A benchmark of a Gateway API control plane in a cluster."""

@@ -1,0 +1,111 @@
+"""The benchmark's Kubernetes objects, and the requests that create and change them."""
+
+import json
+import re
+import subprocess
+import sys
+
+Manifest = dict[str, object]
+
+
+def kubectl(*a: str, stdin: str | None = None, check: bool = True) -> str:
+    r = subprocess.run(["kubectl", *a], input=stdin, capture_output=True, text=True)
+    if check and r.returncode:
+        sys.exit(f"kubectl {' '.join(a)}: {r.stderr[:500]}")
+    return r.stdout
+
+
+def submit(verb: str, items: list[Manifest]) -> None:
+    kubectl(verb, "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
+
+
+def gateway_and_backend(gateway_class: str) -> list[Manifest]:
+    return [
+        {
+            "apiVersion": "gateway.networking.k8s.io/v1",
+            "kind": "Gateway",
+            "metadata": {"name": "bench", "namespace": "bench"},
+            "spec": {
+                "gatewayClassName": gateway_class,
+                "listeners": [{"name": "http", "protocol": "HTTP", "port": 80}],
+            },
+        },
+        {
+            "apiVersion": "v1",
+            "kind": "Service",
+            "metadata": {"name": "echo", "namespace": "bench"},
+            "spec": {"selector": {"app": "echo"}, "ports": [{"port": 3000}]},
+        },
+        {
+            "apiVersion": "apps/v1",
+            "kind": "Deployment",
+            "metadata": {"name": "echo", "namespace": "bench"},
+            "spec": {
+                "replicas": 1,
+                "selector": {"matchLabels": {"app": "echo"}},
+                "template": {
+                    "metadata": {"labels": {"app": "echo"}},
+                    "spec": {
+                        "containers": [
+                            {
+                                "name": "echo",
+                                "image": "registry.k8s.io/gateway-api/echo-basic:v1.5.1",
+                                "ports": [{"containerPort": 3000}],
+                                "env": [{"name": "POD_NAME", "value": "x"}, {"name": "NAMESPACE", "value": "bench"}],
+                            }
+                        ]
+                    },
+                },
+            },
+        },
+    ]
+
+
+def route(i: int) -> Manifest:
+    return {
+        "apiVersion": "gateway.networking.k8s.io/v1",
+        "kind": "HTTPRoute",
+        "metadata": {"name": f"r{i}", "namespace": "bench"},
+        "spec": {
+            "parentRefs": [{"name": "bench"}],
+            "hostnames": [f"r{i}.example.com"],
+            "rules": [
+                {
+                    "matches": [{"path": {"type": "PathPrefix", "value": "/"}}],
+                    "filters": [
+                        {
+                            "type": "ResponseHeaderModifier",
+                            "responseHeaderModifier": {"set": [{"name": "x-bench", "value": "0"}]},
+                        }
+                    ],
+                    "backendRefs": [{"name": "echo", "port": 3000}],
+                }
+            ],
+        },
+    }
+
+
+def change_route(i: int, value: str) -> None:
+    kubectl(
+        "patch",
+        "httproute",
+        "-n",
+        "bench",
+        f"r{i}",
+        "--type=json",
+        "-p",
+        json.dumps(
+            [{"op": "replace", "path": "/spec/rules/0/filters/0/responseHeaderModifier/set/0/value", "value": value}]
+        ),
+    )
+
+
+def writes() -> float:
+    """The number of write requests for Gateway API and Envoy Gateway objects that the API server has served."""
+    return sum(
+        float(line.rsplit(" ", 1)[1])
+        for line in kubectl("get", "--raw", "/metrics").splitlines()
+        if line.startswith("apiserver_request_total")
+        and re.search(r'verb="(PUT|PATCH|APPLY|POST)"', line)
+        and 'group="gateway' in line
+    )

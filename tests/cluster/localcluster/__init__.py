@@ -1,0 +1,1 @@
+"""A one-node Kubernetes cluster in its own network namespace."""

@@ -1,0 +1,60 @@
+"""A real one-node Kubernetes cluster in a network namespace of its own, for tests.
+
+    cluster build            install the Debian packages and Kubernetes (from conda-forge, else compiled)
+    cluster up               start the cluster and wait until the node is Ready
+    cluster down             stop everything this script started and remove its network
+    cluster exec CMD ...     run CMD inside the cluster's network with KUBECONFIG set
+    cluster image NAME FILE=PATH ... [--entrypoint ARG ...] [--env K=V ...] [--user UID]
+                             make an image from files (with the shared libraries they need) and load it
+    cluster load ARCHIVE     load a docker or OCI archive
+    cluster kubeconfig       print the path of the admin kubeconfig
+
+Nothing leaves the machine: the node, its pods and its load balancer addresses live in the namespace `gwtest`,
+so tests must run through `cluster exec`. Everything is kept under $GATEWAY_CLUSTER_DIR (~/.cache/gateway-cluster).
+Real parts: etcd, kube-apiserver, kube-controller-manager, kube-scheduler, kubelet, kube-proxy, CoreDNS, containerd,
+runc and the CNI bridge. Services of type LoadBalancer get an address from 172.30.0.0/24 (or the one they ask for).
+Pods lose their CPU requests on admission, since the node is small. Logs are in $GATEWAY_CLUSTER_DIR/log.
+"""
+
+import argparse
+import os
+import sys
+
+from .binaries import build
+from .commands import inside
+from .images import load, make_image
+from .lifecycle import down, up
+from .load_balancer import assign_addresses
+from .settings import KUBECONFIG
+
+
+def image(rest: list[str]) -> None:
+    parser = argparse.ArgumentParser(prog="cluster image")
+    parser.add_argument("name")
+    parser.add_argument("files", nargs="+", metavar="FILE=PATH")
+    parser.add_argument("--entrypoint", nargs="+")
+    parser.add_argument("--env", nargs="*", default=[])
+    parser.add_argument("--user", default="65532")
+    a = parser.parse_args(rest)
+    files = dict(f.split("=", 1) for f in a.files)
+    load(make_image(a.name, files, a.entrypoint or [next(iter(files))], a.env, a.user))
+
+
+def main() -> None:
+    if len(sys.argv) < 2 or sys.argv[1] in ("-h", "--help", "help"):
+        print(__doc__)
+        return
+    verb, rest = sys.argv[1], sys.argv[2:]
+    if verb == "exec":
+        os.environ["KUBECONFIG"] = str(KUBECONFIG)
+        os.execvp("nsenter", inside(*rest))
+    elif verb == "image":
+        image(rest)
+    elif verb == "load":
+        load(rest[0])
+    elif verb == "kubeconfig":
+        print(KUBECONFIG)
+    elif verb in ("build", "up", "down", "assign-addresses"):
+        {"build": build, "up": up, "down": down, "assign-addresses": assign_addresses}[verb]()
+    else:
+        sys.exit(f"unknown command {verb}; see --help")

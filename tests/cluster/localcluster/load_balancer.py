@@ -1,0 +1,65 @@
+"""Gives every Service of type LoadBalancer an address, as a cloud provider's controller does."""
+
+import http.client
+import json
+import ssl
+import time
+from collections.abc import Mapping
+from typing import Any
+
+from .settings import KUBECONFIG, NODE, PKI, POOL
+
+
+class ApiServer:
+    """One connection to the API server, as the admin user."""
+
+    def __init__(self) -> None:
+        token = json.loads(KUBECONFIG.read_text())["users"][0]["user"]["token"]
+        self.headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/merge-patch+json"}
+        trust = ssl.create_default_context(cafile=PKI / "ca.crt")
+        self.connection = http.client.HTTPSConnection(NODE, 6443, context=trust, timeout=10)
+
+    def request(self, method: str, path: str, body: Mapping[str, object] | None = None) -> dict[str, Any]:
+        self.connection.request(method, path, json.dumps(body) if body else None, self.headers)
+        response = self.connection.getresponse()
+        content = response.read()
+        if response.status != 200:
+            raise OSError(f"{method} {path}: {response.status}")
+        decoded: dict[str, Any] = json.loads(content)
+        return decoded
+
+
+def assign_addresses() -> None:
+    """Polls instead of watching: on a new cluster, the API server can delay the first event until the second."""
+    server = ApiServer()
+    while True:
+        try:
+            give_addresses(server)
+        except (OSError, http.client.HTTPException) as problem:  # the API server is down, or the Service changed
+            print(problem, flush=True)
+            server.connection.close()
+        time.sleep(0.25)
+
+
+def give_addresses(server: ApiServer) -> None:
+    balanced = [
+        s for s in server.request("GET", "/api/v1/services")["items"] if s["spec"].get("type") == "LoadBalancer"
+    ]
+    current = {
+        s["metadata"]["uid"]: [i.get("ip") for i in s["status"].get("loadBalancer", {}).get("ingress", [])]
+        for s in balanced
+    }
+    used = {address for addresses in current.values() for address in addresses}
+    free = (address for n in range(1, 255) if (address := f"{POOL}.{n}") not in used)
+    for service in balanced:
+        meta, asked = service["metadata"], service["spec"].get("loadBalancerIP")
+        has = current[meta["uid"]]
+        if (has and has[0] == (asked or has[0])) or (asked and not asked.startswith(POOL + ".")):
+            continue
+        address = asked or next(free)
+        server.request(
+            "PATCH",
+            f"/api/v1/namespaces/{meta['namespace']}/services/{meta['name']}/status",
+            {"status": {"loadBalancer": {"ingress": [{"ip": address, "ipMode": "VIP"}]}}},
+        )
+        print(meta["namespace"], meta["name"], address, flush=True)
