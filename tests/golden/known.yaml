@@ -15,7 +15,7 @@
   differences: 'static_layer\.envoy\.reloadable_features\.oauth2_use_gcm_encryption: not wanted, got true$'
 - why: 'compat: `securityContext` of the Envoy container'
   cases: ^infra/
-  differences: 'containers\[[01]\]\.securityContext\.(capabilities|runAsGroup|runAsUser|runAsNonRoot|seccompProfile): not wanted, got (\{"drop": \["ALL"\]\}|65532|1000|true|\{"type": "RuntimeDefault"\})$'
+  differences: 'containers\[[01]\]\.securityContext\.(capabilities|runAsGroup|runAsUser|runAsNonRoot|seccompProfile): not wanted, got (\{"drop": \["ALL"\]\}|65532|true|\{"type": "RuntimeDefault"\})$'
 
 # xDS
 

@@ -1,5 +1,7 @@
 //! Runs the plugin on manifests, without an agent.
 
+#![expect(clippy::indexing_slicing, clippy::panic, clippy::unwrap_used, reason = "unexpected output fails the test")]
+
 use std::ffi::OsString;
 
 use kubectl_gateway::exit::Exit;

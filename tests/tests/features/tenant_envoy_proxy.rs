@@ -1,5 +1,7 @@
 //! What the owner of a Gateway can't do with its EnvoyProxy and labels (docs/security.md).
 
+#![expect(clippy::indexing_slicing, clippy::unwrap_used, reason = "unexpected output fails the test")]
+
 use gateway_shared::api::envoy_gateway::defaults::ENVOY_PROXY_IMAGE;
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use kubectl_gateway::exit::Exit;
@@ -54,7 +56,7 @@ fn the_pods_user_stays_beside_a_written_container_context() {
         "{pod: {securityContext: {runAsUser: 2000}}, container: {securityContext: {readOnlyRootFilesystem: true}}}";
     let made = rendered(&format!("{{envoyDeployment: {contexts}}}"), "");
     let context = &made.pod().unwrap()["spec"]["containers"][0]["securityContext"];
-    assert_eq!((&context["runAsUser"], &context["runAsGroup"]), (&json!(2000), &json!(65532)));
+    assert_eq!((context.get("runAsUser"), &context["runAsGroup"]), (None, &json!(65532)));
 }
 
 /// Kubernetes providers that name the object NAME, each with the path of that field.
@@ -127,7 +129,7 @@ const OBJECT_NAMES: [(&str, &str); 4] = [
 #[test]
 fn objects_of_the_control_plane_are_refused_with_the_field() {
     let secrets = ["envoy-gateway", "envoy-oidc-hmac", "envoy-rate-limit", "envoy-gateway-before-take-over"];
-    let cases: [(&[(&str, &str)], &[&str]); 4] = [
+    let cases: [(&[_], &[&str]); 4] = [
         (&SECRET_REFERENCES, &secrets),
         (&CONFIG_MAP_REFERENCES, &["envoy-gateway-config", "envoy-gateway-ca", "envoy-gateway-refused"]),
         (&ACCOUNT_REFERENCES, &["envoy-gateway", "eg-gateway-helm-certgen", "envoy-ratelimit"]),

@@ -98,7 +98,7 @@ pub(in crate::infra) fn unprivileged() -> SecurityContext {
 }
 
 /// [`unprivileged`] with the fields of `written` on top. A default that contradicts a written field is left out, since
-/// Kubernetes would refuse the pod. A user or group that `pod` sets takes the place of the default.
+/// Kubernetes would refuse the pod. So is one that would override the user or group of `pod`.
 pub(super) fn hardened(written: Option<&SecurityContext>, pod: Option<&PodSecurityContext>) -> SecurityContext {
     let mut context = unprivileged();
     let Some(written) = written else { return context };
@@ -107,8 +107,8 @@ pub(super) fn hardened(written: Option<&SecurityContext>, pod: Option<&PodSecuri
         context.allow_privilege_escalation = None;
     }
     let (user, group) = pod.map(|pod| (pod.run_as_user, pod.run_as_group)).unwrap_or_default();
-    context.run_as_user = user.or(context.run_as_user);
-    context.run_as_group = group.or(context.run_as_group);
+    context.run_as_user = context.run_as_user.filter(|_| user.is_none());
+    context.run_as_group = context.run_as_group.filter(|_| group.is_none());
     if written.run_as_user.or(user) == Some(0) {
         context.run_as_non_root = None;
     }

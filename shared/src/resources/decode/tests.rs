@@ -22,7 +22,10 @@ fn an_unknown_field_is_a_warning_with_its_line() {
     assert_eq!(decoded.errors, []);
     let [object] = decoded.objects.as_slice() else { panic!() };
     assert_eq!((object.line, object.document), (3, 0));
-    assert_eq!(decoded.warnings[1].to_string(), format!("r.yaml:13: HTTPRoute shop/r: spec.colour: {UNKNOWN_FIELD}"));
+    assert_eq!(
+        decoded.warnings[1].to_string(),
+        format!("r.yaml:13: HTTPRoute shop/r: spec.colour: {UNKNOWN_AND_CLOSING}")
+    );
 }
 
 #[test]
