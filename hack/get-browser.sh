@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Sees to it that there is a Chromium for the tests of the agent's pages; says why where there is none, and they are skipped.
+# Sees to it that there is a Chromium for the tests of the agent's pages; says why where there is none, and those tests fail.
 set -euo pipefail
 for name in chromium chromium-browser google-chrome google-chrome-stable; do
   command -v "$name" >/dev/null && exit
 done
 without() {
-  echo "the agent's pages are not tested in a browser: $1" >&2
+  echo "the tests that need a browser will fail: $1" >&2
   exit 0
 }
 { [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; } || without "there is no Chromium on PATH"

@@ -10,7 +10,7 @@ if [ -n "${RATELIMIT_BINARY:-}" ]; then
   exit
 fi
 without() {
-  echo "global rate limits are not tested: $1" >&2
+  echo "the tests of global rate limits will fail: $1" >&2
   exit 0
 }
 if ! command -v redis-server >/dev/null; then

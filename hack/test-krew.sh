@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 krew_version=v0.4.3
 
 for need in go git kubectl; do
-  command -v "$need" >/dev/null || { echo "skipped: the test with the real krew needs $need"; exit 0; }
+  command -v "$need" >/dev/null || { echo "the test with the real krew needs $need; install it" >&2; exit 1; }
 done
 platform=$(go env GOOS)-$(go env GOARCH)
 work=$(mktemp -d)

@@ -229,12 +229,11 @@ fn two_agents_do_not_share_a_state_directory() {
 
 #[test]
 fn a_real_envoy_becomes_ready_is_replaced_and_stops() {
-    let Some(envoy) = std::env::var_os("ENVOY_BINARY") else {
-        eprintln!("skipped: ENVOY_BINARY is not set");
-        return;
-    };
+    let fetched = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../.envoy/envoy");
+    let envoy = std::env::var_os("ENVOY_BINARY").map_or_else(fetched, PathBuf::from);
+    assert!(envoy.is_file(), "there is no Envoy at {}; run hack/get-envoy.sh or set ENVOY_BINARY", envoy.display());
     let directory = tempfile::tempdir().unwrap();
-    let config = config(directory.path(), PathBuf::from(envoy), Duration::from_secs(30));
+    let config = config(directory.path(), envoy, Duration::from_secs(30));
     // Without a single dynamic resource Envoy is ready at once.
     let of = |level: &str| Proxy {
         bootstrap_override: Some("admin: {address: {socket_address: {address: 127.0.0.1, port_value: 0}}}".to_owned()),

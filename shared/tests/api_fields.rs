@@ -1,6 +1,6 @@
 //! Proof that the types have every field of the CRDs they mirror: a manifest with all of them comes back complete.
 //!
-//! Needs the CRDs beside the repository (`../shared/reference/crds`) and says so where they are not.
+//! The tests that need upstream's CRDs are ignored; `make score` runs them.
 
 #![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test that can't go on has failed")]
 
@@ -20,8 +20,6 @@ use gateway_shared::resources::decode;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
-
-use reference::beside;
 
 const CRDS: &[&str] = &[
     "gateway-api-v1.6.1/experimental/gateway.networking.k8s.io_gatewayclasses.yaml",
@@ -84,8 +82,9 @@ const REFUSED: &[&str] = &[
 const ROUNDS: usize = 40;
 
 #[test]
+#[ignore = "needs the golden cases: make score"]
 fn every_field_of_the_crds_survives_decoding() {
-    let Some(crds) = beside("shared/reference/crds") else { return };
+    let crds = reference::folder("../reference/crds");
     let mut faults = Vec::new();
     for name in CRDS {
         let text = std::fs::read_to_string(crds.join(name)).unwrap();
@@ -117,8 +116,9 @@ fn every_field_of_the_crds_survives_decoding() {
 }
 
 #[test]
+#[ignore = "needs the golden cases: make score"]
 fn every_field_of_policies_survives_reading() {
-    let Some(crds) = beside("shared/reference/crds") else { return };
+    let crds = reference::folder("../reference/crds");
     let mut faults = Vec::new();
     for policy @ Policy { kind, through, .. } in POLICIES {
         let schema = policy.schema(&crds);
@@ -224,8 +224,9 @@ fn a_changed_value_is_noticed_and_another_spelling_is_not() {
 }
 
 #[test]
+#[ignore = "needs the golden cases: make score"]
 fn the_corpus_decodes() {
-    let Some(corpus) = beside("shared/corpus/translate") else { return };
+    let corpus = reference::folder("translate");
     let mut cases: Vec<_> = std::fs::read_dir(corpus).unwrap().map(|entry| entry.unwrap().path()).collect();
     cases.sort();
     let mut errors = Vec::new();
@@ -244,10 +245,9 @@ fn the_corpus_decodes() {
 }
 
 #[test]
+#[ignore = "needs the golden cases: make score"]
 fn the_policies_of_the_corpus_are_read_without_loss() {
-    let (Some(corpus), Some(crds)) = (beside("shared/corpus/translate"), beside("shared/reference/crds")) else {
-        return;
-    };
+    let (corpus, crds) = (reference::folder("translate"), reference::folder("../reference/crds"));
     let policies: Vec<_> = POLICIES.iter().map(|policy| (policy, policy.schema(&crds))).collect();
     let mut faults = Vec::new();
     for case in std::fs::read_dir(corpus).unwrap() {

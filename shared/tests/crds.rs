@@ -1,7 +1,7 @@
 //! Proof that our CustomResourceDefinitions are those of Envoy Gateway v1.9.0: names, fields, types, defaults, enumerations,
 //! bounds, patterns, list types and rules. Words are our own: descriptions and what a broken rule says.
 //!
-//! Needs the CRDs beside the repository (`../shared/reference/crds`) and says so where they are not.
+//! The tests that need upstream's CRDs are ignored; `make score` runs them.
 
 #![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test that can't go on has failed")]
 
@@ -17,14 +17,13 @@ use gateway_shared::crds;
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
-use reference::beside;
-
 /// An API server keeps an object in one record of etcd, with what was applied last beside it.
 const LARGEST: usize = 1 << 20;
 
 #[test]
+#[ignore = "needs the golden cases: make score"]
 fn definitions_agree_with_those_of_envoy_gateway() {
-    let Some(folder) = beside("shared/reference/crds/envoy-gateway-v1.9.0") else { return };
+    let folder = reference::folder("../reference/crds/envoy-gateway-v1.9.0");
     let mut theirs = BTreeMap::new();
     for entry in std::fs::read_dir(folder).unwrap() {
         let text = std::fs::read_to_string(entry.unwrap().path()).unwrap();
@@ -197,15 +196,16 @@ fn packed(text: &str) -> Vec<u8> {
 /// What `shared/src/schema` knows of Gateway API, packed.
 const PACKED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/schema/gateway_api/schemas.json.gz");
 
-/// `BLESS=1 GATEWAY_API=$(hack/cluster.sh definitions) cargo test --workspace --test crds` writes the file from the release
-/// that the module of the conformance suite names.
+/// `BLESS=1 GATEWAY_API=$(hack/cluster.sh definitions) cargo test --workspace --test crds -- --ignored of_gateway_api`
+/// writes the file from the release that the module of the conformance suite names.
 #[test]
+#[ignore = "needs the golden cases: make score"]
 fn schemas_of_gateway_api_are_those_of_its_release() {
     let given = std::env::var_os("GATEWAY_API").map(std::path::PathBuf::from);
     let text = match &given {
         Some(file) => std::fs::read_to_string(file).unwrap(),
         None => {
-            let Some(folder) = beside("shared/reference/crds/gateway-api-v1.6.1/experimental") else { return };
+            let folder = reference::folder("../reference/crds/gateway-api-v1.6.1/experimental");
             let files =
                 std::fs::read_dir(folder).unwrap().map(|file| std::fs::read_to_string(file.unwrap().path()).unwrap());
             files.collect::<Vec<_>>().join("\n---\n")

@@ -17,19 +17,18 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// What Chromium is called on different systems.
 const NAMES: [&str; 4] = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
 
-/// The browser: `CHROMIUM_BINARY`, or the first on `PATH`. Where there is none, one line on stderr says so and the test has to be
-/// skipped.
-pub fn binary() -> Option<PathBuf> {
+/// The browser: `CHROMIUM_BINARY`, or the first on `PATH`.
+///
+/// # Panics
+/// When there is none.
+pub fn binary() -> PathBuf {
     if let Some(named) = std::env::var_os("CHROMIUM_BINARY") {
-        return Some(PathBuf::from(named));
+        return PathBuf::from(named);
     }
     let path = std::env::var_os("PATH").unwrap_or_default();
     let places = std::env::split_paths(&path).flat_map(|folder| NAMES.map(|name| folder.join(name)));
     let found = places.into_iter().find(|place| place.is_file());
-    if found.is_none() {
-        eprintln!("skipped: there is no Chromium on PATH; install Debian's package chromium, or set CHROMIUM_BINARY");
-    }
-    found
+    found.expect("Chromium is on PATH; run hack/get-browser.sh or set CHROMIUM_BINARY")
 }
 
 /// A browser with one page. It is killed when this is dropped.

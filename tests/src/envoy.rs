@@ -11,17 +11,27 @@ use tokio::process::{Child, Command};
 
 /// The Envoy program: `ENVOY_BINARY`, or `.envoy/envoy` in the root of the repository, where `hack/get-envoy.sh` puts it.
 ///
-/// Where there is none, one line on stderr says so and the test has to be skipped.
-pub fn binary() -> Option<PathBuf> {
-    let found = match std::env::var_os("ENVOY_BINARY") {
+/// # Errors
+/// When there is none, with the command that installs it.
+pub fn find() -> anyhow::Result<PathBuf> {
+    let path = match std::env::var_os("ENVOY_BINARY") {
         Some(path) => PathBuf::from(path),
         None => Path::new(env!("CARGO_MANIFEST_DIR")).join("../.envoy/envoy"),
     };
-    if found.is_file() {
-        return found.canonicalize().ok();
-    }
-    eprintln!("skipped: there is no Envoy at {}; run hack/get-envoy.sh or set ENVOY_BINARY", found.display());
-    None
+    anyhow::ensure!(
+        path.is_file(),
+        "there is no Envoy at {}; run hack/get-envoy.sh or set ENVOY_BINARY",
+        path.display()
+    );
+    Ok(path.canonicalize()?)
+}
+
+/// [`find`], for a test.
+///
+/// # Panics
+/// When there is no Envoy.
+pub fn binary() -> PathBuf {
+    find().unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// A port on loopback that nobody has now, below those the system hands out to clients, so that no connection of

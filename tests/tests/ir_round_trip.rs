@@ -11,14 +11,11 @@ use serde_yaml::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The corpus, when it stands beside the project.
-fn corpus() -> Option<PathBuf> {
-    let project = Path::new(env!("CARGO_MANIFEST_DIR")).parent()?;
-    let found = project.join("../shared/corpus").canonicalize().ok();
-    if found.is_none() {
-        println!("skipped: there is no corpus beside the project");
-    }
-    found
+/// The folder of golden cases.
+fn corpus() -> PathBuf {
+    let corpus = PathBuf::from(std::env::var_os("CORPUS").unwrap_or_default());
+    assert!(corpus.is_dir(), "there are no golden cases; run `make score CORPUS=DIR`");
+    corpus
 }
 
 /// The documents named `file` in the cases of `kind`.
@@ -185,25 +182,29 @@ fn members(documents: Vec<(String, Value)>, field: &str) -> Vec<(String, Value)>
 }
 
 #[test]
+#[ignore = "needs the golden cases: make score"]
 fn inputs_of_the_xds_cases() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = corpus();
     check::<Xds>(&documents(&corpus, "xds", "in.yaml"));
 }
 
 #[test]
+#[ignore = "needs the golden cases: make score"]
 fn inputs_of_the_infra_cases() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = corpus();
     check::<Infra>(&members(documents(&corpus, "infra", "in.yaml"), "infraIR"));
 }
 
 #[test]
+#[ignore = "needs the golden cases: make score"]
 fn xds_irs_of_the_translate_cases() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = corpus();
     check::<Xds>(&members(documents(&corpus, "translate", "want.yaml"), "xdsIR"));
 }
 
 #[test]
+#[ignore = "needs the golden cases: make score"]
 fn infra_irs_of_the_translate_cases() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = corpus();
     check::<Infra>(&members(documents(&corpus, "translate", "want.yaml"), "infraIR"));
 }

@@ -1,15 +1,11 @@
-//! Reference data that lies beside the repository, for those who have it.
+//! The golden cases and upstream's CRDs, which are not in the repository. `make score` runs the tests that need them.
 
 use std::path::{Path, PathBuf};
 
-/// A folder beside the repository; where there is none, one line says so and the test has nothing to do.
-pub(crate) fn beside(folder: &str) -> Option<PathBuf> {
-    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).parent()?;
-    let found = std::iter::successors(repository.parent(), |folder| folder.parent())
-        .map(|parent| parent.join(folder))
-        .find(|path| path.is_dir());
-    if found.is_none() {
-        println!("skipped: {folder} is not beside the repository");
-    }
-    found
+/// A folder, given relative to the one in the environment variable `CORPUS`.
+pub(crate) fn folder(relative: &str) -> PathBuf {
+    let corpus = std::env::var_os("CORPUS").unwrap_or_default();
+    let path = Path::new(&corpus).join(relative);
+    assert!(!corpus.is_empty() && path.is_dir(), "there is no {}; run `make score CORPUS=DIR`", path.display());
+    path
 }

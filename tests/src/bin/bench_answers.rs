@@ -47,7 +47,7 @@ fn main() -> anyhow::Result<()> {
 
 /// Whole commands, with an agent that runs a real Envoy: what that takes to answer is in these times.
 fn with_envoy(documents: &[&str], size: usize) -> anyhow::Result<()> {
-    let Some(envoy) = envoy::binary() else { return Ok(()) };
+    let envoy = envoy::find()?;
     let program = std::env::current_exe()?;
     let agent = program.with_file_name("agent_under_test");
     let manifests = documents.join("\n---\n").replacen(r#""port":80"#, &format!(r#""port":{}"#, envoy::free_port()), 1);

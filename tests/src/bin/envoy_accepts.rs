@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Instant;
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use clap::Parser;
 use gateway_shared::pipeline::{self, Outcome};
 use gateway_tests::cases::{self, mutants};
@@ -57,7 +57,7 @@ async fn main() -> ExitCode {
 /// Judges everything that is asked for; says how many resources were refused.
 async fn run(asked: &Asked) -> anyhow::Result<usize> {
     let Asked { folders, only, mutants, seed, keep } = asked;
-    let Some(program) = envoy::binary() else { bail!("there is no Envoy to ask") };
+    let program = envoy::find()?;
     let cases = cases::read(folders, only)?;
     let mut judge = Judge::start(&program);
     let began = Instant::now();

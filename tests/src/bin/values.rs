@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::time::Instant;
 
-use anyhow::bail;
 use clap::Parser;
 use gateway_shared::values::substitution_format::{check_body_format, check_log_format};
 use gateway_shared::values::{RegularExpression, SubstitutionFormat, cel, tls_parameters};
@@ -213,7 +212,7 @@ async fn main() -> ExitCode {
 /// Whether all verdicts agree.
 async fn run(asked: &Asked) -> anyhow::Result<bool> {
     let Asked { count, seed, only } = asked;
-    let Some(program) = envoy::binary() else { bail!("there is no Envoy to ask") };
+    let program = envoy::find()?;
     let mut judge = Judge::start(&program);
     let mut agree = true;
     for Kind { name, pieces, passes, used } in KINDS.iter().filter(|kind| kind.name.contains(only)) {

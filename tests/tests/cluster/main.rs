@@ -1,7 +1,7 @@
 //! The agent and the plugin in a real cluster, with real pods and traffic.
 //!
 //! `make test-cluster` brings a cluster up, gives it the images and runs this inside of it; by itself this program says
-//! in one line that it is skipped. Tests run one after the other, in the order of [`TESTS`], and share one
+//! in one line that nothing was run. Tests run one after the other, in the order of [`TESTS`], and share one
 //! installation. Words on the command line choose some by name.
 
 #![expect(clippy::indexing_slicing, reason = "a field that isn't there fails the test")]
@@ -71,8 +71,10 @@ async fn main() -> ExitCode {
     let cluster = match Cluster::of_environment() {
         Ok(cluster) => Arc::new(cluster),
         Err(why) => {
-            println!("skipped: tests in a cluster: {why}");
-            return ExitCode::SUCCESS;
+            println!("not run: {} tests in a cluster: {why}", TESTS.len());
+            // Only `cargo test` starts this program without the suite.
+            let was_asked_for = std::env::var_os("GATEWAY_TEST_SUITE").is_some();
+            return if was_asked_for { ExitCode::FAILURE } else { ExitCode::SUCCESS };
         }
     };
     let chosen: Vec<&Test> =

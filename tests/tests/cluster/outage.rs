@@ -94,7 +94,7 @@ pub(crate) async fn the_leader_of_two_killed(cluster: Arc<Cluster>) -> anyhow::R
 /// The API server stands still for a while: traffic goes on, and what changed is caught up with soon after.
 pub(crate) async fn the_api_server_stopped(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let Some(processes) = &cluster.processes else {
-        println!("  skipped: the API server of a cluster that isn't ours is not stopped");
+        println!("  not run: the API server of a cluster that isn't ours is not stopped");
         return Ok(());
     };
     let namespace = "outage";

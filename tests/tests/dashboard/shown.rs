@@ -126,7 +126,7 @@ fn look(browser: &mut Browser, page: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn everybody_can_use_the_pages() {
-    let (Some(browser), Some(envoy)) = (browser::binary(), envoy::binary()) else { return };
+    let (browser, envoy) = (browser::binary(), envoy::binary());
     let backend = Backend::start("shop").await;
     let (host, port) = shop(&envoy, &backend).await;
     let (own, path) = dashboard(&host.api());

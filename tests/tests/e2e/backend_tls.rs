@@ -34,7 +34,7 @@ async fn a_backend_is_trusted_for_its_name_and_by_its_authority_alone() {
     let backend = Backend::start_tls("vault", &ours.certificate("vault.internal"), None).await;
     let [service, route] = vault(&backend);
     let (ours, theirs) = (config_map("shop", "ours", &ours), config_map("shop", "theirs", &theirs));
-    let Some(serving) = Serving::start(&[&service, &ours, &theirs]).await else { return };
+    let serving = Serving::start(&[&service, &ours, &theirs]).await;
     let ask = get("shop.example.com/");
     let accepted =
         "ancestors: [{conditions: [{type: ResolvedRefs, status: 'True'}, {type: Accepted, status: 'True'}]}]";
@@ -78,9 +78,7 @@ async fn a_backend_is_shown_the_certificate_of_the_gateway() {
     let plain = GATEWAY.replace("port: 8080", "port: PORT");
     let showing =
         plain.replace("  listeners:", "  tls: {backend: {clientCertificateRef: {name: client}}}\n  listeners:");
-    let Some(serving) = Serving::with_gateway(&showing, &[&service, &route, &policy, &trusted, &shown]).await else {
-        return;
-    };
+    let serving = Serving::with_gateway(&showing, &[&service, &route, &policy, &trusted, &shown]).await;
     let answer = serving.ask(&get("shop.example.com/")).await;
     assert_eq!((answer.status, answer.backend().as_str()), (200, "vault"));
     assert_eq!(serving.rejections(), Vec::<String>::new());
@@ -91,7 +89,7 @@ async fn alternative_names_count_in_place_of_the_host_name() {
     let authority = Authority::new();
     let backend = Backend::start_tls("vault", &authority.certificate("vault.internal"), None).await;
     let [service, route] = vault(&backend);
-    let Some(serving) = Serving::start(&[&service, &config_map("shop", "ours", &authority)]).await else { return };
+    let serving = Serving::start(&[&service, &config_map("shop", "ours", &authority)]).await;
     for (hostname, alternative, status) in [("vault", "other", 503), ("other", "vault", 200)] {
         assert_eq!(backend.served(), 0);
         let names =
@@ -102,7 +100,7 @@ async fn alternative_names_count_in_place_of_the_host_name() {
 }
 
 /// A Gateway with this listener more, which shows backends a certificate of `authority`; `shop/vault` is spoken to by TLS.
-async fn showing(authority: &Authority, listener: &str, service: &str, route: &str) -> Option<Serving> {
+async fn showing(authority: &Authority, listener: &str, service: &str, route: &str) -> Serving {
     let listeners = format!(
         "  tls: {{backend: {{clientCertificateRef: {{name: client}}}}}}
   listeners:
@@ -117,10 +115,10 @@ async fn showing(authority: &Authority, listener: &str, service: &str, route: &s
         &secret("infra", "client", &authority.certificate("edge.internal")),
         &secret("infra", "web", &authority.certificate("shop.example.com")),
     ];
-    let serving = Serving::with_gateway(&gateway, &documents).await?;
+    let serving = Serving::with_gateway(&gateway, &documents).await;
     let served = async || serving.agent.snapshots().get("infra/edge").ok_or_else(String::new);
     assert_eq!(invariants::broken(&wait::until("a snapshot", served).await.table), [] as [&str; 0]);
-    Some(serving)
+    serving
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -131,9 +129,7 @@ async fn a_mirror_is_shown_it_too() {
     let mirror = "{type: RequestMirror, requestMirror: {backendRef: {name: vault, port: 80}}}";
     let route =
         http_route("cart", &format!("  rules: [{{filters: [{mirror}], backendRefs: [{{name: cart, port: 80}}]}}]"));
-    let Some(serving) = showing(&authority, &format!("protocol: HTTP, port: {port}"), &service, &route).await else {
-        return;
-    };
+    let serving = showing(&authority, &format!("protocol: HTTP, port: {port}"), &service, &route).await;
     serving.until(&get("shop.example.com/"), |_| backend.served() > 0).await;
 }
 
@@ -144,7 +140,7 @@ async fn so_is_a_backend_of_connections_whose_tls_ends_at_the_gateway() {
     let [service, _] = vault(&backend);
     let route = below_http::route("TLSRoute", "more", "  hostnames: [shop.example.com]", "{name: vault, port: 80}");
     let listener = format!("protocol: TLS, port: {port}, tls: {{mode: Terminate, certificateRefs: [{{name: web}}]}}");
-    let Some(_serving) = showing(&authority, &listener, &service, &route).await else { return };
+    let _serving = showing(&authority, &listener, &service, &route).await;
     let ask = async || get("shop.example.com/").over_tls(port, authority.client_config()).await;
     assert_eq!(wait::until("an answer", ask).await.backend(), "vault");
 }
@@ -155,7 +151,7 @@ async fn datagrams_wait_for_no_certificate() {
     let service = service("shop", "vault", &[("127.0.0.1", behind)]).replace("protocol: TCP", "protocol: UDP");
     let route = below_http::route("UDPRoute", "more", "", "{name: vault, port: 80}");
     let listener = format!("protocol: UDP, port: {port}");
-    let Some(serving) = showing(&Authority::new(), &listener, &service, &route).await else { return };
+    let serving = showing(&Authority::new(), &listener, &service, &route).await;
     assert_eq!(wait::until("an answer", async || below_http::asked(port).await).await, "vault");
     let told = serving.agent.explain("UDPRoute", "shop", "more").await.to_string();
     assert!(told.contains("datagrams go to Service shop/vault unencrypted"), "{told}");

@@ -8,7 +8,7 @@ use crate::Serving;
 
 #[tokio::test]
 async fn http2_where_the_service_says_so() {
-    let Some(serving) = Serving::route("  rules: [{backendRefs: [{name: cart, port: 80}]}]").await else { return };
+    let serving = Serving::route("  rules: [{backendRefs: [{name: cart, port: 80}]}]").await;
     assert_eq!(serving.ask(&get("x/")).await.asked("http2"), false);
     let h2c = service("shop", "fast", &[("127.0.0.1", serving.stock.port)])
         .replace("protocol: TCP}]\n---", "protocol: TCP, appProtocol: kubernetes.io/h2c}]\n---");
@@ -30,7 +30,7 @@ async fn a_failure_is_tried_again_as_often_as_asked_for() {
   rules:
   - retry: {codes: [503], attempts: 2, backoff: 1ms}
     backendRefs: [{name: cart, port: 80}]";
-    let Some(serving) = Serving::route(rules).await else { return };
+    let serving = Serving::route(rules).await;
     serving.ask(&get("x/")).await;
     let before = serving.cart.served();
     let status = get("x/status/503").of(serving.port).await.map(|answer| answer.status);
@@ -48,7 +48,7 @@ async fn a_request_that_takes_too_long_is_given_up() {
   rules:
   - timeouts: {request: 200ms}
     backendRefs: [{name: cart, port: 80}]";
-    let Some(serving) = Serving::route(rules).await else { return };
+    let serving = Serving::route(rules).await;
     serving.ask(&get("x/")).await;
     let status = get("x/delay/15000").of(serving.port).await.map(|answer| answer.status);
     assert_eq!(status.ok(), Some(504));
@@ -69,7 +69,7 @@ spec: {mergeBackends: {}}
     };
     let one = route("one", "{name: cart, port: 80}");
     let both = route("both", "{name: cart, port: 80}, {name: stock, port: 80}");
-    let Some(serving) = Serving::with_gateway(&gateway, &[merging, &one, &both]).await else { return };
+    let serving = Serving::with_gateway(&gateway, &[merging, &one, &both]).await;
     assert_eq!(serving.ask(&get("x/one")).await.backend(), "cart");
     for backend in ["cart", "stock"] {
         serving.until(&get("x/both"), |answer| answer.backend() == backend).await;

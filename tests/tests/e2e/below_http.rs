@@ -79,7 +79,7 @@ async fn weights_count_and_tls_ends_where_it_should() {
         route("TLSRoute", "ended", "  hostnames: [shop.example.com]", "{name: cart, port: 80}"),
     ];
     let documents = documents.each_ref().map(String::as_str);
-    let Some(serving) = Serving::with_gateway(&gateway, &documents).await else { return };
+    let serving = Serving::with_gateway(&gateway, &documents).await;
 
     let ask = get("any.example.com/");
     ask.until(tcp, |answer| answer.status == 200, || serving.envoy.log()).await;

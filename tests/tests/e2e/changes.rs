@@ -14,7 +14,7 @@ fn to(name: &str, backend: &str) -> String {
 
 #[tokio::test]
 async fn an_edit_is_seen_within_a_second() {
-    let Some(serving) = Serving::start(&[]).await else { return };
+    let serving = Serving::start(&[]).await;
     serving.agent.write("checkout.yaml", &[&to("checkout", "cart")]);
     serving.ask(&get("x/")).await;
     let mut times = Vec::new();
@@ -32,7 +32,7 @@ async fn an_edit_is_seen_within_a_second() {
 
 #[tokio::test]
 async fn a_deleted_route_is_gone() {
-    let Some(serving) = Serving::start(&[]).await else { return };
+    let serving = Serving::start(&[]).await;
     serving.agent.write("checkout.yaml", &[&to("checkout", "cart")]);
     assert_eq!(serving.ask(&get("x/")).await.backend(), "cart");
     serving.agent.remove("checkout.yaml");
@@ -44,7 +44,7 @@ async fn a_deleted_route_is_gone() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_hundred_switches_of_the_backend_lose_no_request() {
     const SWITCHES: usize = 200;
-    let Some(serving) = Serving::start(&[]).await else { return };
+    let serving = Serving::start(&[]).await;
     serving.agent.write("checkout.yaml", &[&to("checkout-0", "cart")]);
     serving.ask(&get("x/")).await;
     let load = Load::start(4, serving.port, &get("x/"));
@@ -63,7 +63,7 @@ async fn two_hundred_switches_of_the_backend_lose_no_request() {
 /// The same without waiting for anything: changes come faster than they can be delivered.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn switches_faster_than_they_are_delivered_lose_no_request() {
-    let Some(serving) = Serving::start(&[]).await else { return };
+    let serving = Serving::start(&[]).await;
     serving.agent.write("checkout.yaml", &[&to("checkout-0", "cart")]);
     serving.ask(&get("x/")).await;
     let load = Load::start(4, serving.port, &get("x/"));

@@ -27,7 +27,7 @@ const CLIENT: &str = "203.0.113.7";
 
 /// For each of these specs a listener with a port of its own and a policy of the same name, `l0`, `l1` and so on, beside the plain one
 /// without a policy. The backend `cart` gets all requests, and is told in `x-client` who Envoy takes for the client.
-async fn serving<const N: usize>(listener: &str, specs: [&str; N], documents: &[&str]) -> Option<(Serving, [u16; N])> {
+async fn serving<const N: usize>(listener: &str, specs: [&str; N], documents: &[&str]) -> (Serving, [u16; N]) {
     let ports = [(); N].map(|()| free_port());
     let (mut listeners, mut policies) = (String::from("  listeners:\n"), Vec::new());
     for (index, (port, spec)) in ports.iter().zip(specs).enumerate() {
@@ -58,8 +58,8 @@ spec:
     backendRefs: [{name: cart, port: 80}]",
     );
     let all = policies.iter().map(String::as_str).chain([route.as_str()]).chain(documents.iter().copied());
-    let serving = Serving::with_gateway(&gateway, &all.collect::<Vec<_>>()).await?;
-    Some((serving, ports))
+    let serving = Serving::with_gateway(&gateway, &all.collect::<Vec<_>>()).await;
+    (serving, ports)
 }
 
 /// The answer, if it is a good one.
@@ -75,7 +75,7 @@ async fn envoy_takes_every_field() {
     let objects = referred_to(&Authority::new(), &[]);
     let specs: Vec<&str> = CLIENT_TRAFFIC_SPECS.split("\n---\n").collect();
     let specs: [&str; 4] = specs.try_into().expect("four specs");
-    let Some((serving, _)) = serving(HTTPS, specs, &[&objects]).await else { return };
+    let (serving, _) = serving(HTTPS, specs, &[&objects]).await;
     for (index, spec) in specs.iter().enumerate() {
         let is_outdated =
             ["enableProxyProtocol", "preserveXRequestID", "optional: true, ca"].iter().any(|old| spec.contains(old));
@@ -106,7 +106,7 @@ async fn the_client_is_who_the_proxies_in_front_say() {
         "proxyProtocol: {}",
         "proxyProtocol: {optional: true}",
     ];
-    let Some((serving, [hops, ranges, named, proxied, either])) = serving(HTTP, specs, &[]).await else { return };
+    let (serving, [hops, ranges, named, proxied, either]) = serving(HTTP, specs, &[]).await;
     let ask = get(URL).header("x-forwarded-for", &format!("{CLIENT}, 198.51.100.2")).header("x-real-ip", CLIENT);
     let unknown = "127.0.0.1";
     for (port, client) in
@@ -143,7 +143,7 @@ headers: {{xForwardedClientCert: {{mode: SanitizeSet, certDetailsToAdd: [DNS]}}}
         "tls: {clientValidation: {caCertificateRefs: [{name: authority}], subjectAltNames: {dnsNames: [{value: bob.example.com}]}}}",
         "tls: {clientValidation: {mode: VerifyIfGiven, caCertificateRefs: [{name: gone}]}}",
     ];
-    let Some((serving, [strict, lenient, named, unknown])) = serving(HTTPS, specs, &[&objects]).await else { return };
+    let (serving, [strict, lenient, named, unknown]) = serving(HTTPS, specs, &[&objects]).await;
     let ask = get(URL).header("x-forwarded-client-cert", "By=somebody");
     let (ann, bob) = (ours.certificate("ann.example.com"), ours.certificate("bob.example.com"));
     let (ann, bob) = (ours.client_showing(&ann), ours.client_showing(&bob));
@@ -191,9 +191,7 @@ async fn only_pinned_clients_are_let_in() {
     let pinned = |pin| format!("tls: {{clientValidation: {{caCertificateRefs: [{{name: authority}}], {pin}}}}}");
     let specs = [format!("spkiHashes: ['{}']", key_hash(&ann)), format!("certificateHashes: ['{hash}']")].map(pinned);
     let objects = referred_to(&authority, &[]);
-    let Some((_serving, ports)) = serving(HTTPS, specs.each_ref().map(String::as_str), &[&objects]).await else {
-        return;
-    };
+    let (_serving, ports) = serving(HTTPS, specs.each_ref().map(String::as_str), &[&objects]).await;
     let (ask, ann, bob) = (get(URL), authority.client_showing(&ann), authority.client_showing(&bob));
     for port in ports {
         wait::until("the pinned client", async || good(ask.over_tls(port, ann.clone()).await)).await;
@@ -203,12 +201,10 @@ async fn only_pinned_clients_are_let_in() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_browser_is_served_over_http_3() {
-    let Some(program) = browser::binary() else { return };
+    let program = browser::binary();
     let authority = Authority::new();
     let pair = authority.certificate("shop.example.com");
-    let Some((_serving, [port])) = serving(HTTPS, ["http3: {}"], &[&secret("infra", "shop", &pair)]).await else {
-        return;
-    };
+    let (_serving, [port]) = serving(HTTPS, ["http3: {}"], &[&secret("infra", "shop", &pair)]).await;
     wait::until("the listener", async || good(get(URL).over_tls(port, authority.client_config()).await)).await;
     let flags = [
         format!("--origin-to-force-quic-on=shop.example.com:{port}"),
@@ -231,7 +227,7 @@ async fn tls_is_spoken_as_it_is_allowed() {
     let authority = Authority::new();
     let specs = ["tls: {minVersion: '1.3'}", "tls: {maxVersion: '1.2'}", "http3: {}"];
     let objects = referred_to(&authority, &[]);
-    let Some((_serving, [new, old, quic])) = serving(HTTPS, specs, &[&objects]).await else { return };
+    let (_serving, [new, old, quic]) = serving(HTTPS, specs, &[&objects]).await;
     let ask = get(URL);
     for (port, spoken, refused) in [(new, &TLS13, &TLS12), (old, &TLS12, &TLS13)] {
         let client = authority.client_speaking(spoken);
@@ -253,7 +249,7 @@ async fn requests_are_tidied_up_or_refused() {
         "path: {escapedSlashesAction: UnescapeAndForward}",
         "healthCheck: {path: /healthz}",
     ];
-    let Some((serving, [allows, drops, strict, unescapes, checked])) = serving(HTTP, specs, &[]).await else { return };
+    let (serving, [allows, drops, strict, unescapes, checked]) = serving(HTTP, specs, &[]).await;
     let ask = |path: &str| get(&format!("shop.example.com{path}"));
     for port in [serving.port, allows, drops, strict, unescapes, checked] {
         ask("/").until(port, |answer| answer.status == 200, || serving.envoy.log()).await;
@@ -296,7 +292,7 @@ async fn slow_and_greedy_clients_are_cut_off() {
         "connection: {connectionLimit: {maxRequestsPerConnection: 2}}",
         "connection: {connectionLimit: {value: 1}}",
     ];
-    let Some((serving, ports)) = serving(HTTP, specs, &[]).await else { return };
+    let (serving, ports) = serving(HTTP, specs, &[]).await;
     let ask = get(URL);
     for port in ports {
         ask.until(port, |answer| answer.status == 200, || serving.envoy.log()).await;
@@ -353,9 +349,7 @@ async fn old_and_odd_clients_of_http_1_are_understood() {
             "  rules: [{matches: [{path: {value: /mirror}}], backendRefs: [{name: mirror, port: 80}]}]",
         ),
     ];
-    let Some((serving, [exact, old])) = serving(HTTP, specs, &mirrored.each_ref().map(String::as_str)).await else {
-        return;
-    };
+    let (serving, [exact, old]) = serving(HTTP, specs, &mirrored.each_ref().map(String::as_str)).await;
     tokio::spawn(mirror(listener));
     for port in [serving.port, old, exact] {
         get(URL).until(port, |answer| answer.status == 200, || serving.envoy.log()).await;
@@ -393,7 +387,7 @@ async fn http2_settings(port: u16) -> std::io::Result<Vec<(u16, u32)>> {
 #[tokio::test]
 async fn clients_of_http_2_are_told_their_limits() {
     let specs = ["http2: {maxConcurrentStreams: 50, initialStreamWindowSize: 128Ki}"];
-    let Some((_serving, [port])) = serving(HTTP, specs, &[]).await else { return };
+    let (_serving, [port]) = serving(HTTP, specs, &[]).await;
     let settings = wait::until("the settings", async || http2_settings(port).await).await;
     for setting in [(3, 50), (4, 128 * 1024)] {
         assert!(settings.contains(&setting), "{settings:?}");

@@ -19,13 +19,11 @@ fn warming(report: &Value) -> (String, String) {
 
 #[tokio::test]
 async fn a_dead_endpoint_is_named_whether_it_never_lived_or_died() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let (port, dead) = (free_port(), free_port());
     // What runs by itself can die at once, with all its connections.
-    let Ok(cart_alone) = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build() else {
-        return;
-    };
-    let Ok(cart) = cart_alone.spawn(Backend::start("cart")).await else { return };
+    let cart_alone = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+    let cart = cart_alone.spawn(Backend::start("cart")).await.unwrap();
     let stock = Backend::start("stock").await;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let cart_port = cart.port;

@@ -67,7 +67,7 @@ async fn requests_that_are_alike_stay_together_whatever_the_weights() {
             "  loadBalancer: {type: ConsistentHash, consistentHash: {type: Cookie, cookie: {name: sticky, ttl: 60s}}}",
         ),
     ];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     for host in ["one.example.com/", "each.example.com/"] {
         serving.ask(&get(host)).await;
         let mut shares: BTreeMap<String, usize> = BTreeMap::new();
@@ -98,7 +98,7 @@ async fn endpoints_get_what_they_can_take() {
     let (told, told_first) =
         (Backend::start_proxied("told", None).await, Backend::start_proxied("vault", Some(&pair)).await);
     let broken = failing().await;
-    let Some(serving) = Serving::start(&[]).await else { return };
+    let serving = Serving::start(&[]).await;
     let (cart, stock) = (serving.cart.port, serving.stock.port);
     let backend = |name: &str, port: u16, more: &str| {
         format!(
@@ -212,8 +212,8 @@ spec:
 
 #[tokio::test]
 async fn a_proxy_prefers_its_own_zone() {
-    let Some(program) = envoy::binary() else { return };
-    let Some(mut serving) = Serving::start(&[]).await else { return };
+    let program = envoy::binary();
+    let mut serving = Serving::start(&[]).await;
     // The Service in front of the proxies: by it Envoy knows which zones there are.
     let proxies = in_zones("proxies", &[(serving.port, "b")]).replace("namespace: shop", "namespace: envoy-gateway-system").replace(
         "metadata: {name: proxies, ",

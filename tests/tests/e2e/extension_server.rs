@@ -48,7 +48,7 @@ fn plain(name: &str) -> String {
     )
 }
 
-async fn serving(configuration: &str, documents: &[String]) -> Option<Serving> {
+async fn serving(configuration: &str, documents: &[String]) -> Serving {
     let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
     Serving::configured(configuration, &GATEWAY.replace("port: 8080", "port: PORT"), &documents).await
 }
@@ -74,7 +74,7 @@ async fn every_hook_shows_in_a_request() {
         http_route("sum", &format!("  hostnames: [sum.example.com]\n  rules: [{{backendRefs: [{function}]}}]")),
         http_route("far", "  hostnames: [far.example.com]\n  rules: [{backendRefs: [{name: far, port: 80}]}]"),
     ];
-    let Some(serving) = serving(&configuration(server.port(), hooks, false), &documents).await else { return };
+    let serving = serving(&configuration(server.port(), hooks, false), &documents).await;
     // Whom the server has to move, and what it has to find.
     let far = service("shop", "far", &[("127.0.0.2", serving.cart.port)]);
     let sum = object("Function", "shop", "sum", &format!("port: {}", serving.stock.port));
@@ -99,7 +99,7 @@ async fn every_hook_shows_in_a_request() {
 async fn what_a_server_that_is_down_is_to_see_is_closed_until_it_comes() {
     let port = free_port();
     let documents = [object("Mark", "shop", "mark", ""), marked("checkout"), plain("other")];
-    let Some(serving) = serving(&configuration(port, "Route", false), &documents).await else { return };
+    let serving = serving(&configuration(port, "Route", false), &documents).await;
     let ask = get("checkout.example.com/");
     assert_eq!(serving.ask(&get("other.example.com/")).await.status, 200);
     assert_eq!(serving.until(&ask, |answer| answer.status != 404).await.status, 500);
@@ -121,7 +121,7 @@ async fn a_server_that_need_not_be_heard_closes_nothing_whatever_it_says() {
         let server = ExtensionServer::start(LOCAL.into(), mood).await;
         let hooks = "Route, VirtualHost, HTTPListener, Cluster, Endpoints, Translation";
         let documents = [object("Mark", "shop", "mark", ""), marked("checkout")];
-        let Some(serving) = serving(&configuration(server.port(), hooks, true), &documents).await else { return };
+        let serving = serving(&configuration(server.port(), hooks, true), &documents).await;
         let answer = serving.ask(&get("checkout.example.com/")).await;
         assert_eq!((answer.status, answer.seen_header("x-route")), (200, None), "{mood:?}");
         server.set(Mood::Works);
@@ -134,7 +134,7 @@ async fn a_server_that_need_not_be_heard_closes_nothing_whatever_it_says() {
 async fn a_server_that_everything_goes_through_keeps_what_was_good_while_it_fails() {
     let server = ExtensionServer::start(LOCAL.into(), Mood::Works).await;
     let documents = [plain("checkout")];
-    let Some(serving) = serving(&configuration(server.port(), "VirtualHost", false), &documents).await else { return };
+    let serving = serving(&configuration(server.port(), "VirtualHost", false), &documents).await;
     let (ask, late) = (get("checkout.example.com/"), get("late.example.com/"));
     assert_eq!(serving.ask(&ask).await.seen_header("x-host").as_deref(), Some("checkout.example.com"));
     for mood in [Mood::Refuses, Mood::Raves, Mood::Sleeps] {

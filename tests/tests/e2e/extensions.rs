@@ -24,7 +24,7 @@ spec:
 async fn scripts_run_and_one_that_would_fail_closes_its_route() {
     let script =
         "lua: [{type: Inline, inline: 'function envoy_on_request(handle) handle:headers():add(\"x-lua\", \"1\") end'}]";
-    let Some(serving) = Serving::route(ROUTE).await else { return };
+    let serving = Serving::route(ROUTE).await;
     serving.agent.write("policy.yaml", &[&policy(script)]);
     let ask = get("shop.example.com/");
     serving.until(&ask, |answer| answer.seen_header("x-lua").as_deref() == Some("1")).await;
@@ -58,7 +58,7 @@ spec:
         patch("good", "/request_headers_to_add"),
         patch("bad", "/virtual_hosts/0/there_is_no_such_field"),
     ];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     let answer = serving.ask(&get("shop.example.com/")).await;
     assert_eq!((answer.seen_header("x-good").as_deref(), answer.seen_header("x-bad")), (Some("1"), None));
     let programmed =
@@ -85,11 +85,8 @@ async fn a_dynamic_module_runs_and_one_that_is_not_registered_closes_its_route()
     let with = |name| {
         with_policy("EnvoyExtensionPolicy", name, &format!("  dynamicModule: [{{name: {name}, filterName: stamp}}]"))
     };
-    let Some(serving) =
-        Serving::with_gateway(&gateway, &[&with("mark"), &with("other"), &http_route("checkout", ROUTE)]).await
-    else {
-        return;
-    };
+    let serving =
+        Serving::with_gateway(&gateway, &[&with("mark"), &with("other"), &http_route("checkout", ROUTE)]).await;
     assert_eq!(serving.ask(&get("mark.example.com/")).await.seen_header("x-module").as_deref(), Some("stamp"));
     assert_eq!(serving.ask(&get("shop.example.com/")).await.seen_header("x-module"), None);
     assert_eq!(get("other.example.com/").of(serving.port).await.unwrap().status, 500);

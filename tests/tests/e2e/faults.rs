@@ -12,7 +12,7 @@ async fn a_missing_service_is_500_and_no_endpoints_are_503_until_they_come() {
   - matches: [{path: {value: /missing}}]
     backendRefs: [{name: nowhere, port: 80}]
   - backendRefs: [{name: idle, port: 80}]";
-    let Some(serving) = Serving::route(rules).await else { return };
+    let serving = Serving::route(rules).await;
     serving.agent.write("idle.yaml", &[&service("shop", "idle", &[])]);
     assert_eq!(serving.until(&get("x/missing"), |answer| answer.status == 500).await.status, 500);
     serving.until(&get("x/"), |answer| answer.status == 503).await;

@@ -47,7 +47,7 @@ async fn a_country_is_let_in_and_nobody_can_claim_to_be_there() {
     let gateway = with_settings(&format!("geoIP: {{provider: {{type: MaxMind, maxMind: {databases}}}}}"));
     let rules = "  authorization: {defaultAction: Deny, rules: [{action: Allow, principal: {clientIPGeoLocations: [{country: 'NO'}]}}]}";
     let documents = [BEHIND_A_PROXY, &with_policy("SecurityPolicy", "north", rules)];
-    let Some(serving) = Serving::with_gateway(&gateway, &documents).await else { return };
+    let serving = Serving::with_gateway(&gateway, &documents).await;
 
     const COUNTRY: &str = "x-eg-internal-geoip-country";
     let from = |address| get("north.example.com/").header("x-forwarded-for", address);

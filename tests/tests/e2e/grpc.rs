@@ -50,7 +50,7 @@ async fn calls_streams_and_trailers_get_through_and_copies_are_made() {
         service("shop", "copies", &[("127.0.0.1", copies.port)]),
         ROUTE.to_owned(),
     ];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     let mut client = AuthorizationClient::new(channel(serving.port));
     // The answer is good only with the trailer that says so.
     wait::until("a call", async || client.check(CheckRequest::default()).await).await;
@@ -95,7 +95,7 @@ async fn services_decide_about_requests_and_change_them() {
         with_policy("EnvoyExtensionPolicy", "processed", &processed("")),
         with_policy("EnvoyExtensionPolicy", "passing", &processed(", failOpen: true")),
     ];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     let pass = |url: &str| get(url).header("x-pass", "yes");
     for url in ["decided.example.com/", "lenient.example.com/"] {
         let answer = serving.ask(&pass(url)).await;

@@ -74,7 +74,7 @@ stringData: {ann: key-of-ann, bob: key-of-bob}
             ),
         ),
     ];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     let password = |password: &str| get("password.example.com/").header("authorization", password);
     let broken = format!("{ANN}x");
     statuses(
@@ -113,7 +113,7 @@ async fn rules_are_about_addresses_methods_paths_headers_and_expressions() {
     - {action: Allow, principal: {clientCIDRs: [127.0.0.0/8], headers: [{name: x-team, values: [shop, stock]}]}}
     - {action: Allow, cel: 'request.headers[\"x-a\"] == \"1\" && request.method == \"GET\"'}",
     )];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     let team = |path: &str| get(&format!("rules.example.com{path}")).header("x-team", "stock");
     statuses(
         &serving,
@@ -144,7 +144,7 @@ async fn a_service_decides_and_other_sites_are_kept_away() {
             "  cors: {allowOrigins: ['https://*.example.com'], allowMethods: [GET]}\n  csrf: {additionalOrigins: ['https://friend.example.com']}",
         ),
     ];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     let from = |origin: &str| get("origins.example.com/").header("origin", origin);
     let preflight = |origin: &str| from(origin).method("OPTIONS").header("access-control-request-method", "GET");
     statuses(
@@ -180,7 +180,7 @@ stringData: {.htpasswd: 'ann:secret'}
         guarded("keys", "  jwt: {providers: [{name: a, localJWKS: {type: Inline, inline: 'no keys'}}]}"),
         guarded("good", "  cors: {allowOrigins: ['*']}"),
     ];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     statuses(
         &serving,
         &[
@@ -227,7 +227,7 @@ async fn people_log_in_at_a_provider_that_is_asked_where_its_endpoints_are() {
             "  jwt: {providers: [{name: issuer, remoteJWKS: {uri: 'http://login.shop/keys', backendRefs: [{name: login, port: 80}]}}]}",
         ),
     ];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     statuses(&serving, &[(get("token.example.com/"), 401), (bearer("token.example.com/", ANN), 200)]).await;
 
     let page = get("page.example.com/cart?x=1");
@@ -282,7 +282,7 @@ spec:
         guarded("own", "  cors: {allowOrigins: ['*']}"),
         http_route("none", "  hostnames: [none.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]"),
     ];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     for guarded in ["both.example.com/", "none.example.com/"] {
         let asks = [(get(guarded), 401), (bearer(guarded, BOB), 403), (bearer(guarded, ANN), 200)];
         statuses(&serving, &asks).await;
@@ -304,7 +304,7 @@ kind: Secret
 metadata: {name: keys, namespace: shop}
 stringData: {ann: key-of-ann}
 ";
-    let Some(serving) = Serving::start(&[secrets]).await else { return };
+    let serving = Serving::start(&[secrets]).await;
     let by_password = guarded("x", "  basicAuth: {users: {name: users}}");
     let by_key = guarded("x", "  apiKeyAuth: {credentialRefs: [{name: keys}], extractFrom: [{headers: [x-key]}]}");
     let renamed = by_password.replace(
@@ -347,7 +347,7 @@ async fn a_key_opens_no_route_without_keys_nor_one_where_two_clients_have_it() {
         guarded("revoked", &by("{name: nobody}")),
         guarded("twice", &by("{name: ann}, {name: bob}")),
     ];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     let at = |name: &str| get(&format!("{name}.example.com/")).header("x-key", "key");
     statuses(&serving, &[(at("good"), 200), (at("revoked"), 500), (at("twice"), 500)]).await;
 }
@@ -382,7 +382,7 @@ async fn a_merged_policy_asks_at_each_listener_what_is_asked_there() {
         service("infra", "stock", &[("127.0.0.1", 1)]),
     ];
     let documents = documents.each_ref().map(String::as_str);
-    let Some(serving) = Serving::with_gateway(&two_listeners(), &documents).await else { return };
+    let serving = Serving::with_gateway(&two_listeners(), &documents).await;
     serving.ask(&get("a.example.com/")).await;
     statuses(&serving, &[(get("b.example.com/"), 403)]).await;
 }
@@ -392,7 +392,7 @@ async fn a_path_is_denied_whatever_bytes_its_query_has() {
     let rules = "  authorization:
     defaultAction: Allow
     rules: [{action: Deny, principal: {clientCIDRs: [0.0.0.0/0]}, operation: {path: {type: PathPrefix, value: /admin}}}]";
-    let Some(serving) = Serving::start(&[&guarded("a", rules)]).await else { return };
+    let serving = Serving::start(&[&guarded("a", rules)]).await;
     serving.ask(&get("a.example.com/")).await;
     // No client library sends this: the preface of HTTP/2, empty settings, and the headers of one GET.
     let sent = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0\
@@ -427,7 +427,7 @@ fn login_at(issuer: &str) -> String {
 async fn listeners_of_one_port_have_their_own_issuers_of_one_name() {
     let a = guarded("a", &tokens_of("https://other.example.com"));
     let b = guarded("b", &tokens_of("https://issuer.example.com"));
-    let Some(serving) = Serving::with_gateway(&two_listeners(), &[&a, &b]).await else { return };
+    let serving = Serving::with_gateway(&two_listeners(), &[&a, &b]).await;
     let (a, b) = ("a.example.com/", "b.example.com/");
     statuses(&serving, &[(get(a), 401), (bearer(a, ANN), 401), (get(b), 401), (bearer(b, ANN), 200)]).await;
 }
@@ -438,7 +438,7 @@ async fn a_login_is_merged_with_tokens_and_rules_of_a_gateway_and_of_a_set() {
         + "
   authorization: {rules: [{action: Allow, principal: {jwt: {provider: issuer, claims: [{name: team, values: [shop]}]}}}]}";
     let own = login_at("https://[::1]:1") + "\n    passThroughAuthHeader: true\n  mergeType: StrategicMerge";
-    let Some(serving) = Serving::with_gateway(&two_listeners(), &[LOGIN_SECRETS]).await else { return };
+    let serving = Serving::with_gateway(&two_listeners(), &[LOGIN_SECRETS]).await;
     let set = format!(
         "apiVersion: gateway.networking.k8s.io/v1
 kind: ListenerSet
@@ -477,7 +477,7 @@ async fn guards_send_people_elsewhere_beside_answers_that_are_replaced() {
         guarded("shut", &asked(403)),
         guarded("login", &login_at("https://[::1]:1")),
     ];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     serving.until(&get("shut.example.com/"), |answer| answer.status == 403 && answer.body == "sorry").await;
     statuses(&serving, &[(get("away.example.com/"), 302), (get("login.example.com/"), 302)]).await;
 }
@@ -502,7 +502,7 @@ spec:
         let login = service("shop", name, &[("127.0.0.1", address.port())]);
         [trusted, guard, login, config_map("shop", name, authority)].join("\n---\n")
     });
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     statuses(&serving, &[(bearer("ours.example.com/", ANN), 200), (bearer("theirs.example.com/", ANN), 401)]).await;
     assert_eq!(serving.rejections(), Vec::<String>::new());
 }
@@ -517,7 +517,7 @@ spec: {credentialInjection: {overwrite: true, credential: {valueRef: {name: ours
   - filters: [{type: ExtensionRef, extensionRef: {group: gateway.envoyproxy.io, kind: HTTPRouteFilter, name: ours}}]
     backendRefs: [{name: cart, port: 80}]";
     let (ours, route) = (secret("ours", "credential: Bearer ours"), http_route("checkout", rules));
-    let Some(serving) = Serving::start(&[filter, &ours, &route]).await else { return };
+    let serving = Serving::start(&[filter, &ours, &route]).await;
     let answer = serving.ask(&bearer("shop.example.com/", "theirs")).await;
     assert_eq!(answer.seen_header("authorization").as_deref(), Some("Bearer ours"));
 }
@@ -527,7 +527,7 @@ async fn a_login_at_one_provider_is_none_at_another() {
     let (provider, _) = provider(LOOPBACK).await;
     let own = login_at(&format!("http://127.0.0.1:{provider}")) + "\n    cookieDomain: other.example.com";
     let (own, other) = (guarded("own", &own), guarded("other", &login_at("http://127.0.0.1:1")));
-    let Some(serving) = Serving::start(&[LOGIN_SECRETS, &own, &other]).await else { return };
+    let serving = Serving::start(&[LOGIN_SECRETS, &own, &other]).await;
     let sent_there = serving.ask(&get("own.example.com/")).await;
     let location = sent_there.header("location").unwrap();
     let state = location.split(['?', '&']).find_map(|part| part.strip_prefix("state=")).unwrap();
@@ -540,11 +540,11 @@ async fn a_login_at_one_provider_is_none_at_another() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn fifty_proxies_in_a_row_get_the_cluster_of_keys_before_the_listener_that_names_it() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let keys = "{uri: 'http://login.shop/keys', backendRefs: [{name: login, port: 80}]}";
     let guard = guarded("token", &format!("  jwt: {{providers: [{{name: issuer, remoteJWKS: {keys}}}]}}"));
     let login = service("shop", "login", &[("127.0.0.1", provider(LOOPBACK).await.0)]);
-    let Some(mut serving) = Serving::start(&[&guard, &login]).await else { return };
+    let mut serving = Serving::start(&[&guard, &login]).await;
     let ask = bearer("token.example.com/", ANN);
     for _ in 0..50 {
         serving.ask(&ask).await;
@@ -564,7 +564,7 @@ spec: {type: DynamicResolver}";
     let rules = "  rules:
   - {matches: [{path: {value: /cart}}], backendRefs: [{name: cart, port: 80}]}
   - backendRefs: [{group: gateway.envoyproxy.io, kind: Backend, name: anywhere}]";
-    let Some(serving) = Serving::start(&[anywhere, &http_route("out", rules)]).await else { return };
+    let serving = Serving::start(&[anywhere, &http_route("out", rules)]).await;
     serving.ask(&get("shop.example.com/cart")).await;
     for host in ["localhost", "LOCALHOST", "127.0.0.1", "127.0.0.2", "0.0.0.0", "[::ffff:127.0.0.1]"] {
         let answer = get(&format!("{host}:{}/", serving.stock.port)).of(serving.port).await.unwrap();

@@ -32,7 +32,7 @@ spec:
         http_route("shop", "  hostnames: [shop.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     let help =
         http_route("help", "  hostnames: [help.example.com]\n  rules: [{backendRefs: [{name: stock, port: 80}]}]");
-    let Some(serving) = Serving::with_gateway(&gateway, &[&shop, &help]).await else { return };
+    let serving = Serving::with_gateway(&gateway, &[&shop, &help]).await;
     let secrets = |authority: &Authority| {
         ["shop", "help"].map(|name| secret("infra", name, &authority.certificate(&format!("{name}.example.com"))))
     };

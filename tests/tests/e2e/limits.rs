@@ -16,13 +16,10 @@ use crate::with_policy;
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
-/// Whether there is a rate limit service to run; `make test` sees to it.
-fn has_service() -> bool {
+/// Fails the test unless there is a rate limit service to run.
+fn require_service() {
     let found = std::env::var_os("RATELIMIT_BINARY").map(PathBuf::from).is_some_and(|program| program.is_file());
-    if !found {
-        eprintln!("skipped: RATELIMIT_BINARY names no rate limit service; hack/get-ratelimit.sh builds one");
-    }
-    found
+    assert!(found, "there is no rate limit service; run `export RATELIMIT_BINARY=$(hack/get-ratelimit.sh)`");
 }
 
 /// A Redis that keeps nothing. It is killed when this is dropped.
@@ -30,7 +27,7 @@ fn redis(folder: &Path, words: &[&str]) -> Child {
     let common = ["--bind", "127.0.0.1", "--save", "", "--appendonly", "no"];
     let mut redis = Command::new("redis-server");
     redis.current_dir(folder).args(words).args(common).stdout(Stdio::null()).kill_on_drop(true);
-    redis.spawn().expect("redis-server runs")
+    redis.spawn().expect("redis-server runs; hack/get-ratelimit.sh installs it")
 }
 
 /// What the configuration file says of a Redis, and whoever has to run for it.
@@ -106,7 +103,8 @@ async fn answers(port: u16, ask: &Ask, times: usize) -> Vec<u16> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_rate_limit_service_counts_for_all_proxies() {
-    let Some(program) = envoy::binary().filter(|_| has_service()) else { return };
+    require_service();
+    let program = envoy::binary();
     let cart = Backend::start("cart").await;
     let (port, redis_port) = (free_port(), free_port());
     let folder = tempfile::tempdir().unwrap();

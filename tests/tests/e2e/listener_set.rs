@@ -13,7 +13,7 @@ async fn a_set_serves_on_its_own_port_and_beside_the_gateway() {
     let gateway = GATEWAY
         .replace("port: 8080", "port: PORT")
         .replace("  gatewayClassName: eg\n", "  gatewayClassName: eg\n  allowedListeners: {namespaces: {from: All}}\n");
-    let Some(serving) = Serving::with_gateway(&gateway, &[]).await else { return };
+    let serving = Serving::with_gateway(&gateway, &[]).await;
     let own = free_port();
     let set = format!(
         "
@@ -83,7 +83,7 @@ spec:
     );
     let www = secret("infra", "www", &authority.certificate("www.example.com"));
     let shop = secret("shop", "shop", &authority.certificate("shop.example.com"));
-    let Some(serving) = Serving::with_gateway(&gateway, &[&objects, &www, &shop]).await else { return };
+    let serving = Serving::with_gateway(&gateway, &[&objects, &www, &shop]).await;
     for (url, backend) in [("shop.example.com/", "cart"), ("www.example.com/", "stock")] {
         let answer = wait::until(url, async || get(url).over_tls(port, authority.client_config()).await).await;
         assert_eq!((answer.status, answer.backend().as_str()), (200, backend), "{url}");

@@ -57,7 +57,7 @@ async fn a_name_belongs_to_the_closest_listener_alone() {
     ));
     let names = "  hostnames: [test.dev.example.com, shop.example.com, example.org]\n";
     let route = http_route("checkout", &format!("{names}  rules: [{{backendRefs: [{{name: cart, port: 80}}]}}]"));
-    let Some(serving) = Serving::with_gateway(&gateway, &[&route]).await else { return };
+    let serving = Serving::with_gateway(&gateway, &[&route]).await;
     for host in ["test.dev.example.com/", "shop.example.com/", "example.org/"] {
         assert_eq!(serving.ask(&get(host)).await.backend(), "cart", "{host}");
     }
@@ -76,9 +76,7 @@ async fn connections_that_nothing_tells_apart_have_one_filter_chain() {
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     // Two routes for one name: the first has it.
     let through = |name| layer4("TLSRoute", name, "twice", "  hostnames: [a.example.org]", "stock");
-    let Some(serving) = Serving::with_gateway(&gateway, &[&web, &route, &through("a"), &through("b")]).await else {
-        return;
-    };
+    let serving = Serving::with_gateway(&gateway, &[&web, &route, &through("a"), &through("b")]).await;
     let ask = get("shop.example.net/");
     let answer = wait::until("HTTPS", async || ask.over_tls(port, authority.client_config()).await).await;
     assert_eq!(answer.backend(), "cart");
@@ -93,7 +91,7 @@ async fn tls_that_ends_before_a_tcp_backend_offers_no_protocol() {
     ));
     let web = secret("infra", "web", &authority.certificate("shop.example.net"));
     let route = layer4("TCPRoute", "raw", "tls", "", "cart");
-    let Some(serving) = Serving::with_gateway(&gateway, &[&web, &route]).await else { return };
+    let serving = Serving::with_gateway(&gateway, &[&web, &route]).await;
     let mut config = (*authority.client_config()).clone();
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     let config = Arc::new(config);
@@ -115,7 +113,7 @@ async fn a_request_on_a_connection_of_another_listener_is_sent_away() {
     let listeners = ["a", "b"].map(|name| format!("  - {{name: {name}, hostname: {name}.example.com, {rest}}}\n"));
     let web = secret("infra", "web", &authority.certificate("*.example.com"));
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let Some(_serving) = Serving::with_gateway(&gateway(&listeners.concat()), &[&web, &route]).await else { return };
+    let _serving = Serving::with_gateway(&gateway(&listeners.concat()), &[&web, &route]).await;
     let ask = get("b.example.com/");
     for (name, status) in [("b.example.com", 200), ("a.example.com", 421)] {
         let answer = wait::until(name, async || ask.over_tls_to(name, port, authority.client_config()).await).await;

@@ -1,6 +1,4 @@
 //! Real traffic through the real Envoy.
-//!
-//! Where there is no Envoy (see `gateway_tests::envoy::binary`), each test says so in one line and is skipped.
 
 #![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
 
@@ -55,20 +53,20 @@ struct Serving {
 }
 
 impl Serving {
-    /// Starts everything, with these objects more; `None` where there is no Envoy.
-    async fn start(documents: &[&str]) -> Option<Self> {
+    /// Starts everything, with these objects more.
+    async fn start(documents: &[&str]) -> Self {
         let gateway = GATEWAY.replace("port: 8080", "port: PORT");
         Self::with_gateway(&gateway, documents).await
     }
 
     /// The same with another Gateway `infra/edge`, where `PORT` stands for the port of plain HTTP.
-    async fn with_gateway(gateway: &str, documents: &[&str]) -> Option<Self> {
+    async fn with_gateway(gateway: &str, documents: &[&str]) -> Self {
         Self::configured("", gateway, documents).await
     }
 
     /// The same with `more` at the end of the agent's configuration.
-    async fn configured(more: &str, gateway: &str, documents: &[&str]) -> Option<Self> {
-        let program = envoy::binary()?;
+    async fn configured(more: &str, gateway: &str, documents: &[&str]) -> Self {
+        let program = envoy::binary();
         let (cart, stock) = (Backend::start("cart").await, Backend::start("stock").await);
         let port = free_port();
         let base = [
@@ -79,11 +77,11 @@ impl Serving {
         let all: Vec<&str> = base.iter().map(String::as_str).chain(documents.iter().copied()).collect();
         let agent = Agent::configured(more, &all).await;
         let envoy = Envoy::start(&program, "infra/edge", agent.xds());
-        Some(Self { agent, envoy, port, cart, stock })
+        Self { agent, envoy, port, cart, stock }
     }
 
     /// With one HTTPRoute `shop/checkout` of this specification.
-    async fn route(spec: &str) -> Option<Self> {
+    async fn route(spec: &str) -> Self {
         Self::start(&[&http_route("checkout", spec)]).await
     }
 

@@ -38,7 +38,7 @@ kind: EnvoyProxy
 metadata: {name: merged, namespace: infra}
 spec: {mergeGateways: true}
 ";
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let (cart, stock) = (Backend::start("cart").await, Backend::start("stock").await);
     let (shared, own) = (free_port(), free_port());
     let other = gateway("other", own, "*.example.org", "stock")

@@ -38,7 +38,7 @@ async fn a_header_that_cannot_be_filled_in_costs_its_own_rule() {
         })
         .collect();
     let spec = format!("  rules:{rules}\n  - backendRefs: [{{name: cart, port: 80}}]");
-    let Some(serving) = Serving::start(&[&http_route("checkout", &spec)]).await else { return };
+    let serving = Serving::start(&[&http_route("checkout", &spec)]).await;
     let neighbour = get("x/");
     for (index, (value, good)) in FORMATS.iter().enumerate() {
         let status = serving.status_once_serving(&neighbour, &get(&format!("x/{index}"))).await;
@@ -74,7 +74,7 @@ spec: {{directResponse: {{statusCode: 200, body: {{type: Inline, inline: '{value
     let filters: Vec<String> = FORMATS.iter().enumerate().map(filter).collect();
     let rules: String = (0..FORMATS.len()).map(rule).collect();
     let spec = format!("  rules:{rules}\n  - backendRefs: [{{name: cart, port: 80}}]");
-    let Some(serving) = Serving::start(&[&filters.join("---"), &http_route("checkout", &spec)]).await else { return };
+    let serving = Serving::start(&[&filters.join("---"), &http_route("checkout", &spec)]).await;
     let neighbour = get("x/");
     for (index, (value, good)) in FORMATS.iter().enumerate() {
         let status = serving.status_once_serving(&neighbour, &get(&format!("x/{index}"))).await;
@@ -113,7 +113,7 @@ async fn no_snapshot_is_refused_whatever_is_written_beside_a_good_route() {
         .collect();
     let good = http_route("good", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     let documents: Vec<&str> = odd.iter().map(String::as_str).chain([good.as_str()]).collect();
-    let Some(serving) = Serving::start(&documents).await else { return };
+    let serving = Serving::start(&documents).await;
     assert_eq!(serving.ask(&get("x/")).await.backend(), "cart", "seed {SEED}");
     assert_eq!(serving.rejections(), [] as [&str; 0], "seed {SEED}");
 }

@@ -35,7 +35,7 @@ fn open_to_others(path: &Path) -> Option<bool> {
 
 #[tokio::test]
 async fn nobody_else_reaches_xds_the_api_or_envoys_admin_interface() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let cart = Backend::start("cart").await;
     let port = free_port();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));

@@ -16,10 +16,10 @@ const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 #[tokio::test]
 async fn a_port_that_was_held_is_served_once_it_is_free() {
     let port = free_port();
-    let Ok(holder) = std::net::TcpListener::bind(("0.0.0.0", port)) else { return };
+    let holder = std::net::TcpListener::bind(("0.0.0.0", port)).unwrap();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let Some(serving) = Serving::with_gateway(&gateway, &[&route]).await else { return };
+    let serving = Serving::with_gateway(&gateway, &[&route]).await;
     wait::until("a rejection", async || {
         let proxies = serving.agent.ledger().read();
         let listeners = proxies.iter().find_map(|proxy| proxy.types.get(&ResourceType::Listener));
@@ -40,7 +40,7 @@ async fn a_port_that_was_held_is_served_once_it_is_free() {
 
 #[tokio::test]
 async fn of_two_gateways_with_one_port_the_one_that_runs_keeps_it() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let port = free_port();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let other = format!(
@@ -80,14 +80,12 @@ spec: {{gatewayClassName: eg, listeners: [{{name: http, protocol: HTTP, port: {p
 /// Envoy refuses a listener whose address another one has, even if that one moves in the same change.
 #[tokio::test]
 async fn listeners_exchange_their_ports() {
-    let Some((class, _)) = GATEWAY.split_once("---") else { return };
+    let (class, _) = GATEWAY.split_once("---").unwrap();
     let route = |name: &str, backend: &str| {
         let to = format!("  rules: [{{backendRefs: [{{name: {backend}, port: 80}}]}}]");
         http_route(name, &to).replace("namespace: infra", &format!("namespace: infra, sectionName: {name}"))
     };
-    let Some(serving) = Serving::with_gateway(class, &[&route("a", "cart"), &route("b", "stock")]).await else {
-        return;
-    };
+    let serving = Serving::with_gateway(class, &[&route("a", "cart"), &route("b", "stock")]).await;
     let ports = [serving.port, free_port()];
     for [a, b] in [ports, [ports[1], ports[0]], ports] {
         let gateway = format!(

@@ -38,7 +38,7 @@ fn route(host: &str, kind: &str, filter: &str, rest: &str) -> String {
 async fn slashes_at_the_ends_do_not_count() {
     let rewrites = route("rewrite", "URLRewrite", "urlRewrite", "    backendRefs: [{name: cart, port: 80}]");
     let redirects = route("redirect", "RequestRedirect", "requestRedirect", "");
-    let Some(serving) = Serving::start(&[&rewrites, &redirects]).await else { return };
+    let serving = Serving::start(&[&rewrites, &redirects]).await;
     for (prefix, replacement, name) in combinations() {
         for (below, replaced, dropped) in PATHS {
             let asked = format!("{}{below}", prefix.trim_end_matches('/'));

@@ -50,8 +50,8 @@ impl Policy {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_protected_route_answers_500_and_never_200() {
     let checkout = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let [first, rest @ ..] = POLICIES else { return };
-    let Some(serving) = Serving::start(&[&checkout]).await else { return };
+    let (first, rest) = POLICIES.split_first().unwrap();
+    let serving = Serving::start(&[&checkout]).await;
     serving.agent.write("policy-0.yaml", &[&first.manifest("p0")]);
     let ask = get("shop.example.com/");
     serving.until(&ask, |answer| answer.status == 500).await;

@@ -51,7 +51,7 @@ spec:
 
 #[tokio::test]
 async fn the_others_change_within_a_second() {
-    let Some(serving) = Serving::start(&[]).await else { return };
+    let serving = Serving::start(&[]).await;
     serving.agent.write("routes.yaml", &[&routes("a")]);
     let ask = get("r7.example.com/");
     serving.ask(&ask).await;
@@ -102,7 +102,7 @@ async fn the_others_change_within_a_second() {
 /// Until somebody changes it, whoever restarts the agent gets the port as it was, and everything else goes on changing.
 #[tokio::test]
 async fn an_agent_that_starts_again_knows_what_was_refused() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let cart = Backend::start("cart").await;
     let port = free_port();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));

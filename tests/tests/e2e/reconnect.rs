@@ -69,7 +69,7 @@ async fn settled(server: &Served) -> NodeDelivery {
 
 #[tokio::test]
 async fn what_changed_meanwhile_is_warm_at_once() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let (cart, authority, port, xds) = (Backend::start("cart").await, Authority::new(), free_port(), free_port());
     let tls = "protocol: HTTPS, hostname: shop.example.com, tls: {certificateRefs: [{name: shop}]}";
     let gateway = GATEWAY.replace("protocol: HTTP", tls).replace("port: 8080", &format!("port: {port}"));
@@ -113,7 +113,7 @@ async fn what_changed_meanwhile_is_warm_at_once() {
 
 #[tokio::test]
 async fn old_streams_end_and_no_request_notices() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let (cart, port, xds) = (Backend::start("cart").await, free_port(), free_port());
     let table = translated(&[
         &GATEWAY.replace("port: 8080", &format!("port: {port}")),

@@ -13,7 +13,7 @@ use crate::Serving;
 
 #[tokio::test]
 async fn its_words_are_in_the_ledger_and_the_old_configuration_serves_on() {
-    let Some(serving) = Serving::route("  rules: [{backendRefs: [{name: cart, port: 80}]}]").await else { return };
+    let serving = Serving::route("  rules: [{backendRefs: [{name: cart, port: 80}]}]").await;
     serving.ask(&get("x/")).await;
     let good = serving.agent.snapshots().get("infra/edge").map(|snapshot| Arc::clone(&snapshot.table));
     let good = good.unwrap_or_default();

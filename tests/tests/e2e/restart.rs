@@ -16,7 +16,7 @@ fn to(backend: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_agent_killed_and_started_again_loses_no_request() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let (cart, stock) = (Backend::start("cart").await, Backend::start("stock").await);
     let port = free_port();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
@@ -56,7 +56,7 @@ async fn an_agent_killed_and_started_again_loses_no_request() {
 /// Requests are answered all the time, so nothing is broken: until its proxies are back, the agent doesn't know.
 #[tokio::test]
 async fn an_agent_that_has_just_started_calls_nothing_broken() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let cart = Backend::start("cart").await;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {}", free_port()));
     let mut host =
@@ -84,7 +84,7 @@ async fn an_agent_that_has_just_started_calls_nothing_broken() {
 /// is gone.
 #[tokio::test]
 async fn files_that_break_while_no_agent_runs_open_and_stop_nothing() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let cart = Backend::start("cart").await;
     let port = free_port();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
@@ -123,7 +123,7 @@ spec:
 
 #[tokio::test]
 async fn an_agent_that_is_told_to_stop_takes_its_envoys_along() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let cart = Backend::start("cart").await;
     let port = free_port();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));

@@ -12,7 +12,7 @@ async fn by_path() {
     backendRefs: [{name: stock, port: 80}]
   - matches: [{path: {value: /cart}}, {path: {type: RegularExpression, value: '/item/[0-9]+'}}]
     backendRefs: [{name: cart, port: 80}]";
-    let Some(serving) = Serving::route(rules).await else { return };
+    let serving = Serving::route(rules).await;
     for (path, backend) in [("x/login", "stock"), ("x/cart", "cart"), ("x/cart/2?a=b", "cart"), ("x/item/42", "cart")] {
         assert_eq!(serving.ask(&get(path)).await.backend(), backend, "{path}");
     }
@@ -28,7 +28,7 @@ async fn by_header_query_and_method() {
   - matches: [{headers: [{name: x-tenant, value: acme}]}, {queryParams: [{name: debug, value: 'yes'}]}, {method: POST}]
     backendRefs: [{name: stock, port: 80}]
   - backendRefs: [{name: cart, port: 80}]";
-    let Some(serving) = Serving::route(rules).await else { return };
+    let serving = Serving::route(rules).await;
     for (ask, backend) in [
         (get("x/"), "cart"),
         (get("x/").header("X-Tenant", "acme"), "stock"),
@@ -46,7 +46,7 @@ async fn by_host() {
     let rules = "
   hostnames: [shop.example.com, '*.example.org']
   rules: [{backendRefs: [{name: cart, port: 80}]}]";
-    let Some(serving) = Serving::route(rules).await else { return };
+    let serving = Serving::route(rules).await;
     for url in ["shop.example.com/", "shop.example.com:8080/", "a.example.org/", "a.b.example.org/"] {
         assert_eq!(serving.ask(&get(url)).await.backend(), "cart", "{url}");
     }
@@ -62,7 +62,7 @@ async fn by_weight() {
   - backendRefs:
     - {name: cart, port: 80, weight: 4}
     - {name: stock, port: 80, weight: 1}";
-    let Some(serving) = Serving::route(rules).await else { return };
+    let serving = Serving::route(rules).await;
     serving.ask(&get("x/")).await;
     let before = (serving.cart.served(), serving.stock.served());
     for _ in 0..500 {

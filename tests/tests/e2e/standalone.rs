@@ -35,7 +35,7 @@ async fn says(host: &Host, words: &str, times: usize) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn files_that_are_written_broken_or_without_their_class_stop_no_traffic() {
     const TAKEN_OVER: &str = "taking over the Envoy that runs already";
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let (cart, stock) = (Backend::start("cart").await, Backend::start("stock").await);
     let port = free_port();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));

@@ -34,7 +34,7 @@ async fn post(port: u16, host: &str, bytes: usize) -> String {
 async fn a_local_limit_for_each_user_holds_among_many_users() {
     let rule = "{clientSelectors: [{headers: [{name: x-user, type: Distinct}]}], limit: {requests: 1, unit: Hour}}";
     let limited = shaped("users", &format!("  rateLimit: {{type: Local, local: {{rules: [{rule}]}}}}"));
-    let Some(serving) = Serving::start(&[&limited]).await else { return };
+    let serving = Serving::start(&[&limited]).await;
     serving.ask(&get("users.example.com/")).await;
     for expected in [200, 429] {
         for user in 0..100 {
@@ -66,7 +66,7 @@ spec:
         merged("own", "StrategicMerge", "{limit: {requests: 1, unit: Day}}"),
         merged("replaces", "JSONMerge", for_ann),
     ];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     get(READY).until(serving.port, |answer| answer.status == 200, || serving.envoy.log()).await;
     for (ask, expected) in [
         (get("adds.example.com/").header("x-user", "ann"), [200, 200, 200, 429]),
@@ -130,7 +130,7 @@ spec:
         .to_owned(),
     ];
     let documents = documents.each_ref().map(String::as_str);
-    let Some(serving) = Serving::with_gateway(&gateway, &documents).await else { return };
+    let serving = Serving::with_gateway(&gateway, &documents).await;
     for port in [serving.port, second] {
         get(READY).until(port, |answer| answer.status == 200, || serving.envoy.log()).await;
         assert_eq!(
@@ -177,7 +177,7 @@ async fn failures_are_made_tried_again_and_kept_away() {
         ),
         policy("BackendTrafficPolicy", "both", "  retry: {numRetries: 1, retryOn: {httpStatusCodes: [503]}}"),
     ];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     serving.ask(&get(READY)).await;
     let port = serving.port;
     // What came back, and how many requests the backend had for it.
@@ -248,7 +248,7 @@ async fn answers_are_compressed_replaced_and_slowed_down() {
         shaped("slow", "  bandwidthLimit: {response: {limit: {value: 1Ki, unit: Second}}}"),
         shaped("narrow", "  bandwidthLimit: {request: {limit: {value: 60Ki, unit: Minute}}}"),
     ];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     serving.ask(&get(READY)).await;
     let port = serving.port;
 
@@ -327,7 +327,7 @@ async fn protocols_change_where_that_is_allowed() {
         policy("BackendTrafficPolicy", "other", "  httpUpgrade: [{type: example}]"),
         shaped("tunnel", "  httpUpgrade: [{type: CONNECT, connect: {terminate: true}}]"),
     ];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     tokio::spawn(switching(listener));
     serving.ask(&get(READY)).await;
     let upgrade = |host: &str| {

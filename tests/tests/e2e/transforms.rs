@@ -13,7 +13,7 @@ async fn a_redirect_names_the_other_place() {
     filters:
     - type: RequestRedirect
       requestRedirect: {scheme: https, hostname: new.example.com, statusCode: 301, path: {type: ReplacePrefixMatch, replacePrefixMatch: /new}}";
-    let Some(serving) = Serving::route(rules).await else { return };
+    let serving = Serving::route(rules).await;
     let answer = serving.ask(&get("x/old/page?a=b")).await;
     assert_eq!((answer.status, answer.header("location")), (301, Some("https://new.example.com/new/page?a=b")));
 }
@@ -31,7 +31,7 @@ async fn a_rewrite_shows_the_backend_another_address() {
   - matches: [{path: {value: /full}}]
     filters: [{type: URLRewrite, urlRewrite: {path: {type: ReplaceFullPath, replaceFullPath: /whole}}}]
     backendRefs: [{name: cart, port: 80}]";
-    let Some(serving) = Serving::route(rules).await else { return };
+    let serving = Serving::route(rules).await;
     for (asked, seen) in [
         ("x/prefix/a?b=c", "/new/a?b=c"),
         ("x/prefix", "/new"),
@@ -54,7 +54,7 @@ async fn headers_are_set_added_and_removed_both_ways() {
     - {type: RequestHeaderModifier, requestHeaderModifier: {set: [{name: x-set, value: s}], add: [{name: x-add, value: b}], remove: [x-gone]}}
     - {type: ResponseHeaderModifier, responseHeaderModifier: {set: [{name: x-answered, value: 'yes'}], remove: [content-type]}}
     backendRefs: [{name: cart, port: 80}]";
-    let Some(serving) = Serving::route(rules).await else { return };
+    let serving = Serving::route(rules).await;
     let ask = get("x/").header("x-set", "client").header("x-add", "a").header("x-gone", "secret");
     let answer = serving.ask(&ask).await;
     assert_eq!(answer.seen_header("x-set").as_deref(), Some("s"));
@@ -69,7 +69,7 @@ async fn a_mirror_gets_a_copy_and_nobody_waits_for_it() {
   rules:
   - filters: [{type: RequestMirror, requestMirror: {backendRef: {name: stock, port: 80}}}]
     backendRefs: [{name: cart, port: 80}]";
-    let Some(serving) = Serving::route(rules).await else { return };
+    let serving = Serving::route(rules).await;
     serving.ask(&get("x/")).await;
     let before = serving.stock.served();
     for _ in 0..20 {
@@ -88,7 +88,7 @@ async fn a_preflight_request_is_answered_by_envoy() {
   rules:
   - filters: [{type: CORS, cors: {allowOrigins: ['https://*.example.com'], allowMethods: [GET]}}]
     backendRefs: [{name: cart, port: 80}]";
-    let Some(serving) = Serving::route(rules).await else { return };
+    let serving = Serving::route(rules).await;
     serving.ask(&get("x/")).await;
     let before = serving.cart.served();
     let preflight = |origin: &str| {

@@ -33,7 +33,7 @@ async fn a_module_runs_once_its_source_is_up_and_goes_on_when_that_is_down() {
     source.put("/second.wasm", second);
     source.set_down(true);
     let checked = at(source.port, "/first.wasm", &format!(", sha256: {}", sha256(&first)));
-    let Some(serving) = Serving::start(&[]).await else { return };
+    let serving = Serving::start(&[]).await;
     serving.agent.write("home.yaml", &[&guarded("home", &checked)]);
     let ask = get("home.example.com/");
     assert_eq!(serving.until(&ask, |answer| answer.status >= 500).await.status, 500, "closed, not open");
@@ -74,7 +74,7 @@ async fn a_module_comes_out_of_a_private_image_for_whoever_has_the_login() {
         guarded("other", &image("bare", ", pullSecretRef: {name: other}")),
         pull_secret("login", port, LOGIN),
     ];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     serving.agent.write("other.yaml", &[&pull_secret("other", port, "shop:guessed")]);
     serving.until(&get("packed.example.com/"), went_through("packed")).await;
     serving.until(&get("bare.example.com/"), went_through("bare")).await;
@@ -111,7 +111,7 @@ async fn what_is_no_module_or_another_one_never_runs() {
     let mut documents: Vec<String> = cases.iter().map(|(name, code, _)| guarded(name, code)).collect();
     documents.push(guarded("near", &at(port, "/near.wasm", "")));
     let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
-    let Some(serving) = Serving::start(&documents).await else { return };
+    let serving = Serving::start(&documents).await;
     serving.until(&get("near.example.com/"), went_through("good")).await;
     for (name, _, why) in cases {
         let policy = format!("shop/{name}");
@@ -144,7 +144,7 @@ async fn a_source_behind_tls_is_trusted_by_the_authority_that_the_policy_names()
         guarded("strange-url", &url("")),
         guarded("strange-image", &image("")),
     ];
-    let Some(serving) = Serving::start(&documents.each_ref().map(String::as_str)).await else { return };
+    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
     for name in ["url", "image"] {
         serving.until(&get(&format!("{name}.example.com/")), went_through(name)).await;
         let strange = format!("strange-{name}");

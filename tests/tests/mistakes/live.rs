@@ -34,9 +34,9 @@ pub(crate) struct Running<'a> {
 }
 
 impl<'a> Running<'a> {
-    /// Starts everything; `None` where there is no Envoy.
-    pub(crate) fn start(authority: &'a Authority) -> Option<Self> {
-        let program = envoy::binary()?;
+    /// Starts everything.
+    pub(crate) fn start(authority: &'a Authority) -> Self {
+        let program = envoy::binary();
         let runtime = Runtime::new().expect("a runtime");
         let (backend, https, udp) = runtime.block_on(async {
             (Backend::start("cart").await, behind::https(authority, "vault.example.com").await, behind::udp().await)
@@ -46,7 +46,7 @@ impl<'a> Running<'a> {
         let ports = listeners.into_iter().chain(behind).map(|(port, here)| (port.to_owned(), here.to_string()));
         let places = ports.chain([("10.1.0.4".to_owned(), "127.0.0.1".to_owned())]).collect();
         let host = Host::start(AGENT, &program, &[]);
-        Some(Self { host, runtime, _backend: backend, authority, places, written: 0 })
+        Self { host, runtime, _backend: backend, authority, places, written: 0 }
     }
 
     /// What is wrong with the agent's answer to `case`, or with what its fix does.

@@ -63,8 +63,8 @@ fn every_mistake_is_answered_right_and_its_fix_works() {
         .map(|case| {
             let offline = offline::judge(case);
             // An agent reads its configuration once, so mistakes in that are made in files alone.
-            let running = running.as_mut().filter(|_| offline.is_ok() && !case.is_of_the_configuration());
-            Row { case, offline, live: running.map(|running| running.judge(case)) }
+            let live = (offline.is_ok() && !case.is_of_the_configuration()).then(|| running.judge(case));
+            Row { case, offline, live }
         })
         .collect();
     print(&rows);

@@ -87,7 +87,7 @@ async fn bundled(host: &Host, path: &str, flags: &str) -> BTreeMap<String, Strin
 
 #[tokio::test]
 async fn credentials_stay_out_of_bundles_and_of_the_log() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let (echo, port) = (Backend::start("echo").await, free_port());
     let manifests = frame_of(port, [("echo", echo.port), ("other", echo.port)]) + &objects(echo.port);
     let host = Host::start(AGENT, &program, &[&manifests]);

@@ -42,7 +42,7 @@ spec:
 
 #[tokio::test]
 async fn what_runs_here_is_listed_waited_for_and_followed() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let (echo, port) = (Backend::start("echo").await, free_port());
     let host = Host::start(AGENT, &program, &[&frame_of(port, [("echo", echo.port), ("other", echo.port)])]);
     host.write("home.yaml", &[&home(0, "echo")]);

@@ -37,7 +37,7 @@ fn flow<'v>(traffic: &'v Value, list: &str, kind: &str, name: &str) -> &'v Value
 
 #[tokio::test]
 async fn proxies_tell_what_they_have_count_and_log() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let (echo, dead, authority) = (Backend::start("echo").await, free_port(), Authority::new());
     let (port, secure) = (free_port(), free_port());
     let plain = format!("{{name: web, port: {port}, protocol: HTTP}}");

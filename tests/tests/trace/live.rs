@@ -44,7 +44,7 @@ spec:
 
 #[tokio::test]
 async fn a_proxy_says_what_became_of_a_request() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let (echo, dead, authority) = (Backend::start("echo").await, free_port(), Authority::new());
     let (port, secure) = (free_port(), free_port());
     let plain = format!("{{name: web, port: {port}, protocol: HTTP}}");

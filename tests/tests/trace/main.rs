@@ -139,7 +139,7 @@ impl Ports {
 /// Six thousand requests, a third of them over TLS with one of two server names, to sixty route tables with their policies.
 #[tokio::test]
 async fn a_request_goes_where_trace_says() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let mut chance = Chance::new();
     let (echo, other) = (Backend::start("echo").await, Backend::start("other").await);
     let (ports, authority) = (Ports { plain: free_port(), secure: free_port() }, Authority::new());
@@ -215,7 +215,7 @@ async fn a_request_goes_where_trace_says() {
 /// As many of a thousand requests go to each backend as is foretold, give or take five in a hundred.
 #[tokio::test]
 async fn each_backend_gets_its_share() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let (echo, other) = (Backend::start("echo").await, Backend::start("other").await);
     let port = free_port();
     let manifests = frame_of(port, [("echo", echo.port), ("other", other.port)])
@@ -327,7 +327,7 @@ spec: {parentRefs: [{name: edge}], hostnames: [a.example.com], rules: [{backendR
 /// Which of three listeners on one port a connection comes to says its server name, and which route takes a request its host.
 #[tokio::test]
 async fn over_tls_the_server_name_chooses_the_listener() {
-    let Some(program) = envoy::binary() else { return };
+    let program = envoy::binary();
     let (authority, backend, port) = (Authority::new(), Backend::start("echo").await, free_port());
     let listener = |name: &str, hostname: &str| {
         format!(

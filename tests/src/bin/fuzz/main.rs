@@ -86,7 +86,7 @@ fn whole_cases(run: &mut Run<'_>, dice: &mut Dice) -> anyhow::Result<()> {
 fn values(run: &mut Run<'_>, parser: Parser, dice: &mut Dice) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Runtime::new()?;
     let _inside = runtime.enter();
-    let program = run.asked.envoy.then(|| envoy::binary().context("there is no Envoy")).transpose()?;
+    let program = run.asked.envoy.then(envoy::find).transpose()?;
     let mut judge = program.as_deref().map(Judge::start);
     let mut target = Target::new(parser)?;
     let mut passed = 0_usize;
