@@ -30,7 +30,6 @@ const CURVES: &[&str] = &[
     "P-521",
     "secp521r1",
     "X25519MLKEM768",
-    "X25519Kyber768Draft00",
     "MLKEM1024",
 ];
 
