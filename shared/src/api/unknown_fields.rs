@@ -33,10 +33,14 @@ struct UnknownField {
 }
 
 impl UnknownFields {
-    /// The fields at `paths` that are in the `spec` of an object of `kind`. Kubernetes' own kinds have none: we read
-    /// only a part of them.
+    /// Whether objects of `kind` can have any. Kubernetes' own kinds can't: we read only a part of them.
+    pub fn are_tracked(kind: ObjectKind) -> bool {
+        [GATEWAY_API, ENVOY_GATEWAY].contains(&kind.names().group)
+    }
+
+    /// The fields at `paths` that are in the `spec` of an object of `kind`.
     pub fn new(kind: ObjectKind, paths: impl IntoIterator<Item = String>) -> Self {
-        if ![GATEWAY_API, ENVOY_GATEWAY].contains(&kind.names().group) {
+        if !Self::are_tracked(kind) {
             return Self::default();
         }
         // These configure how proxies run, not which requests they accept.

@@ -10,6 +10,7 @@ use crate::api::any_object::AnyObject;
 use crate::api::kinds::{ObjectKind, kinds};
 use crate::api::kubernetes::metadata::Object;
 use crate::api::kubernetes::secret::Secret;
+use crate::api::unknown_fields::UnknownFields;
 use crate::api::written::{Document, Written, WrittenKind};
 use crate::reading::{ReadError, read, read_noting};
 
@@ -33,7 +34,7 @@ macro_rules! reader {
         /// When a field is missing or its value doesn't fit its type. Messages never quote values of a Secret.
         pub fn object(kind: ObjectKind, value: &Value) -> Result<AnyObject, Fault> {
             let object = match kind {
-                $(ObjectKind::$kind => with_unknown_fields::<crate::api::$($type)::+>(value),)+
+                $(ObjectKind::$kind => with_unknown_fields::<crate::api::$($type)::+>(kind, value),)+
                 $(ObjectKind::$written => {
                     read::<Document>(value).map(|document| document.of(WrittenKind::$written).into())
                 })+
@@ -49,8 +50,14 @@ macro_rules! reader {
 }
 kinds!(reader);
 
-/// Reads a `T`, and records the fields that it doesn't have.
-fn with_unknown_fields<T: DeserializeOwned + Into<AnyObject>>(value: &Value) -> Result<AnyObject, ReadError> {
+/// Reads a `T` of `kind`, and records the fields that it doesn't have.
+fn with_unknown_fields<T: DeserializeOwned + Into<AnyObject>>(
+    kind: ObjectKind,
+    value: &Value,
+) -> Result<AnyObject, ReadError> {
+    if !UnknownFields::are_tracked(kind) {
+        return read::<T>(value).map(Into::into);
+    }
     let (object, unknown) = read_noting::<T>(value);
     Ok(object?.into().with_unknown_fields(with_values(value, &unknown)))
 }

@@ -10,7 +10,7 @@ use crate::reading::{self, ReadError, Step, path, read_noting};
 pub(super) struct Typed<T> {
     pub(super) result: Result<T, Mistake>,
     pub(super) unknown: Vec<String>,
-    /// Those of the unknown fields that aren't empty.
+    /// Those of the unknown fields that ask for something ([`with_values`]).
     pub(super) unread: Vec<String>,
     /// Numbers and booleans that were read as the strings their fields expect.
     pub(super) unquoted: Vec<String>,
