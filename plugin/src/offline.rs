@@ -46,22 +46,8 @@ impl Offline {
 /// # Errors
 /// When a file can't be read, the configuration is invalid, or no object could be read at all.
 pub fn translate(files: &Files, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Result<Offline, Failure> {
-    let read = read(files, reader, printer)?;
-    translate_read(files, read, reader, printer)
-}
-
-/// Translates `files` that were already `read`.
-///
-/// # Errors
-/// When the file of `--externals` can't be read.
-pub fn translate_read(
-    files: &Files,
-    read: Read,
-    reader: &mut Reader<'_>,
-    printer: &mut Printer<'_>,
-) -> Result<Offline, Failure> {
     let Files { filename: _, config: _, externals, as_stored: _, at } = files;
-    let Read { files, objects, configuration } = read;
+    let Read { files, objects, configuration } = read(files, reader, printer)?;
     let Objects { found, sources } = objects;
     sources.warnings.iter().for_each(|warning| printer.warning(&warning.to_string()));
     sources.faults.iter().for_each(|error| printer.error(&error.to_string(), &[]));

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
+use gateway_shared::names::{CONTROL_PLANE, PROXY_SECRET, RATE_LIMIT_SECRET};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose,
     SerialNumber, date_time_ymd,
@@ -18,7 +19,7 @@ const VALID_BEFORE: Duration = Duration::from_hours(24);
 const SERIAL_NUMBER: &[u64] = &[2, 5, 4, 5];
 
 /// The common name of the CA, and the primary name of the server certificate.
-pub const SERVICE: &str = "envoy-gateway";
+pub const SERVICE: &str = CONTROL_PLANE;
 
 /// The component that a certificate is issued to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,8 +40,8 @@ impl Holder {
     pub const fn secret(self) -> &'static str {
         match self {
             Self::Server => SERVICE,
-            Self::Proxy => "envoy",
-            Self::RateLimit => "envoy-rate-limit",
+            Self::Proxy => PROXY_SECRET,
+            Self::RateLimit => RATE_LIMIT_SECRET,
         }
     }
 

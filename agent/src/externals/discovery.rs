@@ -122,8 +122,8 @@ mod tests {
         ] {
             assert_eq!(made_of(answer).await.0, Err(Failure::Permanent(wanted.to_owned())));
         }
-        let nobody = Issuer { url: "http://127.0.0.1:1".into(), authorities: "".into() };
-        assert!(matches!(ask(&nobody, &LIMITS).await, Err(Failure::Transient(_))));
+        let unreachable = Issuer { url: "http://127.0.0.1:1".into(), authorities: "".into() };
+        assert!(matches!(ask(&unreachable, &LIMITS).await, Err(Failure::Transient(_))));
     }
 
     proptest! {

@@ -6,6 +6,7 @@ use gateway_shared::gatewayapi::fleets::fleet::Fleet;
 use gateway_shared::gatewayapi::status::differences::Difference;
 use gateway_shared::gatewayapi::status::subjects::{Subject, SubjectKind};
 use gateway_shared::gatewayapi::translate::{Cache, translate};
+use gateway_shared::infra::object::envoy_container;
 use gateway_shared::infra::render::render;
 use gateway_shared::names::{OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
 use gateway_shared::resources::Resources;
@@ -24,8 +25,6 @@ pub(super) fn find(running: &[Value], resources: &Resources, configuration: &Con
     let settings = configuration.infra();
     let of_fleet = |fleet: &Fleet| {
         let words = match render(&fleet.infra, &settings) {
-            // The Gateway's status says why, and is compared by itself.
-            _ if fleet.stays_as_it_is() => return None,
             Ok(objects) => {
                 let (wanted, after) = objects.iter().find_map(|it| Some((&it.content, envoy_image(&it.content)?)))?;
                 let mut images = running.iter().filter(|it| owner(it) == owner(wanted)).filter_map(envoy_image);
@@ -39,7 +38,8 @@ pub(super) fn find(running: &[Value], resources: &Resources, configuration: &Con
         let object = Subject::new(SubjectKind::Gateway, fleet.gateways.first()?.gateway.key());
         Some(Difference { closes: false, object, words })
     };
-    translation.fleets.values().filter_map(|fleet| of_fleet(fleet)).collect()
+    // For a fleet that stays as it is, the Gateway's status says why, and is compared by itself.
+    translation.fleets.values().filter(|fleet| !fleet.stays_as_it_is()).filter_map(|fleet| of_fleet(fleet)).collect()
 }
 
 /// The values of a workload's owner labels.
@@ -49,8 +49,7 @@ fn owner(workload: &Value) -> [Option<&Value>; 3] {
 }
 
 fn envoy_image(workload: &Value) -> Option<&str> {
-    let containers = workload.pointer("/spec/template/spec/containers")?.as_array()?;
-    containers.iter().find(|it| it.get("name").is_some_and(|name| name == "envoy"))?.get("image")?.as_str()
+    envoy_container(workload)?.get("image")?.as_str()
 }
 
 /// Describes the change of image, unless it is known not to lower the version.

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::bootstrap::{Options, bootstrap, customize, oidc, telemetry};
-use super::object::InfraObject;
+use super::object::{InfraObject, envoy_container};
 use super::render::render;
 use super::settings::Settings;
 use crate::api::envoy_gateway::RuntimeFlag;
@@ -53,8 +53,6 @@ fn rendered_bootstrap(infra: &Infra, config: &Config) -> Option<Result<String, V
 
 /// The value of `--config-yaml` in a workload's pods.
 fn bootstrap_of(workload: &InfraObject) -> Option<&str> {
-    let containers = workload.content.pointer("/spec/template/spec/containers")?.as_array()?;
-    let envoy = containers.iter().find(|it| it.get("name").is_some_and(|name| name == "envoy"))?;
-    let arguments = envoy.get("args")?.as_array()?.iter().filter_map(Value::as_str);
+    let arguments = envoy_container(&workload.content)?.get("args")?.as_array()?.iter().filter_map(Value::as_str);
     arguments.skip_while(|argument| *argument != "--config-yaml").nth(1)
 }

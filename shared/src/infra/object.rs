@@ -33,3 +33,9 @@ pub struct InfraObject {
     /// The whole manifest. The code that applies it adds owner references.
     pub content: Value,
 }
+
+/// The Envoy container in the manifest of a fleet's Deployment or DaemonSet.
+pub fn envoy_container(workload: &Value) -> Option<&Value> {
+    let containers = workload.pointer("/spec/template/spec/containers")?.as_array()?;
+    containers.iter().find(|it| it.get("name").is_some_and(|name| name == "envoy"))
+}

@@ -125,6 +125,9 @@ fn weak_oidc_cookies(facts: &Facts<'_>, context: &GatewayContext) -> Option<Find
     let mut routes = facts.outcome.translation.xds.get(&context.ir_key)?.http.iter().flat_map(|it| it.routes.iter());
     routes.find(|route| route.security.as_ref().is_some_and(|security| security.oidc.is_some()))?;
     let missing = infra::faults::unsafe_oidc_keys(&fleet.infra, &facts.outcome.config);
+    if missing.is_empty() {
+        return None;
+    }
     let keys = list(missing.iter().map(|(key, value)| format!("`{key}: {value}`")), "and");
     let cause = format!(
         "routes use OIDC, and the bootstrap that the EnvoyProxy results in lacks {keys}, so cookies use AES-CBC (CVE-2026-47775)"
@@ -136,8 +139,7 @@ fn weak_oidc_cookies(facts: &Facts<'_>, context: &GatewayContext) -> Option<Find
     } else {
         catalogue::WEAK_OIDC_COOKIES.found(facts.subject("Gateway", &context.gateway.key()), cause)
     };
-    (!missing.is_empty())
-        .then(|| finding.fix(format!("add {keys} to a `static_layer` of `layered_runtime` in the bootstrap")))
+    Some(finding.fix(format!("add {keys} to a `static_layer` of `layered_runtime` in the bootstrap")))
 }
 
 /// The errors and warnings of a listener of `gateway`, except conflicts.
