@@ -325,6 +325,15 @@ catalogue! {
          controller hasn't sent it, or Envoy rejected the update (NACK).",
         "Retry in a moment. If the finding persists, check that the controller is running, and read its log and the \
          proxy's log.";
+    PROXY_NOT_CONNECTED = 4106, Warning, "A ready proxy isn't connected",
+        "A proxy is ready and gets traffic, but no agent replica that responds has its xDS stream. It serves the \
+         configuration that it had last, so it may lack a recent change.",
+        "Retry in a moment. If the finding persists, check that all agent replicas run, and that the proxy can reach the \
+         agent's xDS port.";
+    STALE_PROXY = 4107, Error, "A proxy has outdated endpoints",
+        "Only reported without an agent. The proxy's endpoints differ from the EndpointSlices, because no control plane \
+         sends it updates.",
+        "Start the control plane. `kubectl gateway check` shows why it isn't running.";
     LISTENER_WARMING = 5101, Error, "A listener is still warming",
         "Envoy has the listener, but accepts no traffic on it until its dependencies arrive, such as routes or a \
          certificate.",
@@ -392,6 +401,42 @@ catalogue! {
     ROUTES_FAIL = 5120, Warning, "Requests to Routes of the Gateway fail",
         "The Gateway works, and recent requests to some of its Routes fail.",
         "Run `kubectl gateway status -A`, which lists each Route with its cause.";
+    CONNECTIONS_FAIL = 5121, Warning, "Connections fail before their first request",
+        "Most recent connections to the listener end at the PROXY protocol header, the server name (SNI) or the TLS \
+         handshake. Any client can cause this, so it is never an error.",
+        "Correct the clients or the load balancer, or change the field that the finding names.";
+    NO_ROUTE_MATCHES = 5122, Warning, "Requests match no Route",
+        "Most recent requests to the listener got status 404 from Envoy, because no Route has their hostname and path.",
+        "Run `kubectl gateway trace` with a client's URL. It shows the closest Route and what differs.";
+    NO_SUCCESS = 5123, Warning, "No request succeeds",
+        "All or nearly all recent requests stopped at one stage, or got only redirects or a status from 400 to 499. The \
+         finding says where they stopped and what they got. That may be intended.",
+        "Run `kubectl gateway trace --live` with a client's request.";
+    ENDPOINT_FAILS = 5124, Warning, "An endpoint fails while the others work",
+        "Nearly all attempts at one endpoint of the backend fail. Retries may hide that from clients.",
+        "Fix or remove the endpoint, or let outlier detection (`healthCheck.passive`) eject it.";
+    NOT_RECOVERED = 5125, Warning, "No request has succeeded since an outage",
+        "The rule's last requests failed, and it has had no traffic since.",
+        "Send a request, for example with `kubectl gateway trace --live`. The warning ends when one succeeds.";
+    SCRIPT_FAILS = 5126, Warning, "A Lua script fails",
+        "The script raises an error. Envoy lets the request continue, so the script's checks don't apply.",
+        "Correct the script. The proxy's log has the message and the line.";
+    GRPC_ERROR = 5127, Error, "The application responds with a gRPC error",
+        "Envoy forwards the calls, and the backend ends them with a server error such as UNAVAILABLE or INTERNAL. The \
+         HTTP status is 200.",
+        "Read the log of the backend's pods.";
+    PREFLIGHT_REFUSED = 5128, Warning, "CORS preflight requests are refused",
+        "The response to a preflight request doesn't allow its origin, or an authentication filter rejects it. A \
+         preflight request never has credentials. The browser doesn't send the actual request.",
+        "Add the origin to `cors.allowOrigins`, or add `cors` to the SecurityPolicy that authenticates requests.";
+    CHAIN_INCOMPLETE = 5129, Warning, "Clients can't verify the listener's certificate",
+        "The certificate isn't for the requested name, or `tls.crt` lacks a certificate between it and the CA that \
+         clients trust.",
+        "Append the intermediate certificates to `tls.crt`, or replace the certificate.";
+    NO_REPLY = 5130, Error, "The backend sends nothing back",
+        "The backend of a TCP or TLS route closes connections without sending data, or the port of a UDP route's backend \
+         is closed.",
+        "Check that the backend listens on that port, and that it speaks the clients' protocol.";
     NOT_ENOUGH_PROXIES = 6101, Warning, "Not all proxies are ready",
         "Fewer proxies are ready than desired.",
         "Check the proxies' logs and pods.";

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use gateway_xds::table::{ResourceType, Table};
 use serde::{Deserialize, Serialize};
 
+use super::counters::Counters;
 use super::origins::Identity;
 use super::requests::{Probe, RecentRequests};
 
@@ -37,6 +38,8 @@ pub struct LiveEvidence {
     pub rate_limits: Option<RateLimitFacts>,
     /// The recent requests of the queried Routes; `None` if proxies don't report them.
     pub requests: Option<RecentRequests>,
+    /// Why `requests` may lack some: the agent replicas that didn't respond, one sentence each.
+    pub request_gaps: Vec<String>,
     /// What the agent found at failing endpoints, by address.
     pub probes: BTreeMap<String, Probe>,
     /// The time of the query, in seconds since 1970.
@@ -192,6 +195,8 @@ pub struct AdminFacts {
     pub ailing: Vec<FailingEndpoint>,
     /// Request counts for the clusters that were queried by name.
     pub requests: BTreeMap<String, Requests>,
+    /// The counters that show what the request log can't.
+    pub counters: Counters,
 }
 
 impl AdminFacts {

@@ -1,6 +1,7 @@
 //! All inputs to an answer: the last translation, the source locations of objects, and live state.
 
 pub mod concern;
+pub mod counters;
 pub mod evidence;
 pub(crate) mod index;
 pub mod localities;

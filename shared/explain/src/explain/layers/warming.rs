@@ -136,6 +136,7 @@ fn of_proxy(
         endpoints,
         ailing: _,
         requests: _,
+        counters: _,
     } = admin;
     let mut findings = Vec::new();
     let mut found = |definition: catalogue::Definition, cause: String| {
