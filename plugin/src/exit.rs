@@ -3,6 +3,8 @@
 use std::fmt;
 use std::process::ExitCode;
 
+use gateway_shared::explain::status::State;
+
 /// The exit codes, the same for every command and output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Exit {
@@ -21,6 +23,27 @@ pub enum Exit {
 }
 
 impl Exit {
+    /// The exit code for an object in this state. Files lack the state that only an agent has, so an unknown state
+    /// matters only if the answer `is_live`.
+    pub const fn of(state: State, is_live: bool) -> Self {
+        match state {
+            State::Broken => Self::Problem,
+            State::Unknown if is_live => Self::Undetermined,
+            State::Unknown | State::Warning | State::Valid | State::Serving | State::Unused | State::Foreign => {
+                Self::Fine
+            }
+        }
+    }
+
+    /// The exit code for two results. A problem is certain, whatever else could not be determined.
+    #[must_use]
+    pub fn and(self, other: Self) -> Self {
+        match (self, other) {
+            (Self::Problem, Self::Undetermined) | (Self::Undetermined, Self::Problem) => Self::Problem,
+            _ => self.max(other),
+        }
+    }
+
     /// The number the process ends with.
     pub const fn code(self) -> u8 {
         match self {

@@ -198,7 +198,7 @@ pub async fn channel(api: &str) -> anyhow::Result<Channel> {
 pub async fn explain(api: &str, kind: &str, namespace: &str, name: &str) -> anyhow::Result<Value> {
     let target = Target { kind: kind.to_owned(), namespace: namespace.to_owned(), name: Some(name.to_owned()) };
     let mut client = AgentClient::new(channel(api).await?);
-    let answer = client.explain(ExplainRequest { targets: vec![target], all: true }).await?;
+    let answer = client.explain(ExplainRequest { targets: vec![target], all: true, check_freshness: false }).await?;
     let report = answer.into_inner().reports.into_iter().next().context("no report for the target")?;
     Ok(serde_json::from_slice(&report)?)
 }

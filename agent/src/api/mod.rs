@@ -3,6 +3,7 @@
 
 pub mod explain_service;
 mod inspect_service;
+pub mod freshness;
 pub mod preview;
 
 use std::path::PathBuf;

@@ -31,7 +31,7 @@ pub(super) struct Wanted {
 pub(super) async fn page(asker: PageClient, Query(wanted): Query<Wanted>) -> Result<Html<String>, Refused> {
     let Wanted { kind, namespace, name, all } = wanted;
     let target = Target { kind, namespace: namespace.clone(), name: Some(name) };
-    let question = ExplainRequest { targets: vec![target.clone()], all };
+    let question = ExplainRequest { targets: vec![target.clone()], all, check_freshness: false };
     let answer = asker.service.explain(asker.asks(question)).await?.into_inner();
     let report = answer.reports.first().ok_or_else(|| Status::internal("the API response has no report"))?;
     let report: Report = read(report)?;

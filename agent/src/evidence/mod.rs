@@ -5,9 +5,8 @@ mod clusters;
 mod endpoints;
 mod envoy;
 pub mod levels;
-mod live;
+pub mod live;
 pub mod logs;
-mod one_request;
 pub mod peers;
 pub mod pods;
 mod proxy;
@@ -16,6 +15,7 @@ pub mod resources;
 pub mod traffic;
 pub mod write_time;
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -34,8 +34,8 @@ use tokio::sync::{Semaphore, watch};
 
 use self::endpoints::Memory;
 use self::envoy::{AT_ONCE, Question};
-use self::peers::{OfFleet, Peers};
-use self::pods::Pods;
+use self::peers::{OfFleet, Peers, Told};
+use self::pods::{Pods, ReadyPods};
 use self::rate_limits::RateLimits;
 use crate::infra::host::lease::Phase;
 use crate::infra::host::{FleetStatus, HostStatus};
@@ -127,16 +127,21 @@ impl EvidenceSources {
 
     /// The recent requests of `scope` at all agents. Each worker thread of a proxy may report to another one.
     async fn requests(&self, scope: &RequestScope) -> Option<RecentRequests> {
-        let log = self.request_log.as_ref()?;
+        self.requests_and_gaps(scope).await.0
+    }
+
+    /// Like `requests`, with a sentence for each agent whose requests are missing.
+    async fn requests_and_gaps(&self, scope: &RequestScope) -> (Option<RecentRequests>, Vec<String>) {
+        let Some(log) = &self.request_log else { return (None, Vec::new()) };
         let of_peers = async {
             match self.peers.as_ref().filter(|_| !scope.fleets.is_empty()) {
-                Some(peers) => peers.requests(scope).await,
-                None => Vec::new(),
+                Some(peers) => peers.now(Some(scope)).await,
+                None => Told::default(),
             }
         };
-        let (mut all, of_peers) = tokio::join!(log.settled(scope), of_peers);
-        of_peers.into_iter().for_each(|(id, requests)| all.entry(id).or_default().merge(requests));
-        Some(all)
+        let (mut all, Told { requests, gaps, .. }) = tokio::join!(log.settled(scope), of_peers);
+        requests.into_iter().for_each(|(id, requests)| all.entry(id).or_default().merge(requests));
+        (Some(all), gaps)
     }
 
     /// How many rate limit services are connected to us.
@@ -150,48 +155,78 @@ impl EvidenceSources {
         self.ledger.read().iter().map(|node| (Arc::clone(&node.node.ir_key), proxy(node, &self.name, now))).collect()
     }
 
-    /// The proxies connected to this agent, plus those connected to other agents if a fleet in `concern` has more ready
-    /// proxies than are connected here.
+    /// The proxies connected to any agent. Other agents are only queried if `concern` has a fleet.
     async fn proxies(&self, concern: &Concern) -> Vec<OfFleet> {
-        let mut proxies = self.connected();
-        let here = |key: &str| proxies.iter().filter(|(ir_key, _)| **ir_key == *key).count();
-        let is_short = |key: &Arc<str>| {
-            let infra = self.pods.as_ref().map(|pods| pods.infra(key));
-            // The number of remote proxies is unknown.
-            self.remote.is_some() || matches!(infra, Some(Known::Is(InfraFacts { ready, .. })) if ready > here(key))
+        self.proxies_and_gaps(concern).await.0
+    }
+
+    /// Like `proxies`, with a sentence for each agent whose proxies are missing.
+    async fn proxies_and_gaps(&self, concern: &Concern) -> (Vec<OfFleet>, Vec<String>) {
+        let Told { mut proxies, gaps, .. } = match self.peers.as_ref().filter(|_| !concern.is_empty()) {
+            Some(peers) => peers.now(None).await,
+            None => Told::default(),
         };
-        if let Some(peers) = &self.peers
-            && concern.keys().any(is_short)
-        {
-            proxies.extend(peers.told().await.proxies);
-            // A proxy that has just switched agents is reported by both.
-            proxies.sort_by(|(_, a), (_, b)| (&a.node, a.connected_seconds).cmp(&(&b.node, b.connected_seconds)));
-            proxies.dedup_by(|(_, later), (_, first)| later.node == first.node);
-        }
-        proxies
+        proxies.extend(self.connected());
+        // A proxy that has just switched agents is reported by both. Its newer stream is the one that it uses.
+        proxies.sort_by(|(of_a, a), (of_b, b)| (of_a, &a.node, b.connected_at).cmp(&(of_b, &b.node, a.connected_at)));
+        proxies.dedup_by(|(of_later, later), (of_first, first)| of_later == of_first && later.node == first.node);
+        (proxies, gaps)
     }
 
     /// Gathers evidence on the fleets in `concern`. Queries their Envoys concurrently, and only for what `concern`
     /// names. Recent requests are gathered for `scope`.
     pub async fn gather(&self, outcome: &Outcome, concern: &Concern, scope: &RequestScope) -> LiveEvidence {
+        let rate_limits = async {
+            match &self.rate_limits {
+                Some(known) => Some(known.facts().await),
+                None => None,
+            }
+        };
+        let (fleets, rate_limits, (requests, request_gaps)) =
+            tokio::join!(self.fleets(outcome, concern), rate_limits, self.requests_and_gaps(scope));
+        let now = std::time::UNIX_EPOCH.elapsed().ok().map(|time| time.as_secs().cast_signed());
+        let live = LiveEvidence { now, fleets, rate_limits, requests, request_gaps, ..LiveEvidence::default() };
+        if live.requests.is_none() {
+            return live;
+        }
+        let wanted = probes::wanted(&Facts::new(outcome, &Sources::default(), Some(&live)));
+        LiveEvidence { probes: probe::all(wanted, self.host.is_some()).await, ..live }
+    }
+
+    /// The evidence on each fleet in `concern`.
+    async fn fleets(&self, outcome: &Outcome, concern: &Concern) -> BTreeMap<Arc<str>, FleetEvidence> {
         let host = self.host.as_ref().map(|host| host.borrow().clone());
-        let all = self.proxies(concern).await;
+        let ready = async {
+            match &self.pods {
+                Some(pods) => pods.ready(outcome, concern.keys()).await,
+                None => ReadyPods::new(),
+            }
+        };
+        let ((all, gaps), ready) = tokio::join!(self.proxies_and_gaps(concern), ready);
         let concerned = outcome.snapshots.iter().filter_map(|(key, made)| Some((key, made, concern.get(key)?)));
         let fleets = concerned.map(|(key, snapshot, clusters)| {
-            let (all, host) = (&all, host.as_ref());
+            let (all, gaps, ready, host) = (&all, &gaps, ready.get(&**key), host.as_ref());
             async move {
                 let of_fleet = all.iter().filter(|(ir_key, _)| ir_key == key).map(|(_, proxy)| proxy.clone());
                 let mut found: Vec<ProxyFacts> = of_fleet.collect();
-                let here = found.len();
+                let connected = found.len();
                 let routes = snapshot.table.of(ResourceType::Route).iter().map(|it| Arc::clone(&it.name)).collect();
                 let question = Question { clusters: clusters.clone(), routes };
-                let infra = match (&self.remote, &self.pods) {
-                    (Some(remote), _) => remote_infra(key, remote.borrow().as_deref(), &mut found),
+                let (infra, uncounted) = match (&self.remote, &self.pods) {
+                    // The number of remote proxies is unknown, so any agent may have more.
+                    (Some(remote), _) => {
+                        (remote_infra(key, remote.borrow().as_deref(), &mut found), gaps.first().cloned())
+                    }
                     (None, Some(pods)) => {
-                        let ids = found.iter().map(|proxy| (proxy.node.as_str(), proxy.last_acknowledged()));
-                        let mut said = pods.ask(outcome, key, ids, &question).await;
+                        let mut said = pods.ask(outcome, key, &found, &question).await;
                         found.iter_mut().for_each(|proxy| proxy.admin = said.remove(&proxy.node));
-                        pods.infra_of(outcome, key)
+                        let infra = pods.infra_of(outcome, key);
+                        found.extend(pods::not_connected(ready, &infra, &found));
+                        let uncounted = match &infra {
+                            Known::Unknown(why) if ready.is_none() && connected > 0 => Some(why.clone()),
+                            _ => none_connected(connected, found.len(), gaps),
+                        };
+                        (infra, uncounted)
                     }
                     (None, None) => {
                         let said = match host {
@@ -202,37 +237,16 @@ impl EvidenceSources {
                         found.iter_mut().for_each(|proxy| {
                             proxy.admin = Some(said.clone().unwrap_or_else(unknown));
                         });
-                        found.extend(said.iter().filter(|_| here == 0).map(one_not_connected));
-                        infra(key, host)
+                        found.extend(said.iter().filter(|_| connected == 0).map(one_not_connected));
+                        (infra(key, host), None)
                     }
                 };
-                let another = || self.pods.as_ref().and_then(|_| elsewhere(&infra, here));
-                let why = self.awaited(here, &infra).or_else(another);
+                let why = self.awaited(connected, &infra).or(uncounted);
                 let proxies = why.map_or(Known::Is(found), Known::Unknown);
                 (Arc::clone(key), FleetEvidence { snapshot: self.snapshot(key, snapshot), proxies, infra })
             }
         });
-        let rate_limits = async {
-            match &self.rate_limits {
-                Some(known) => Some(known.facts().await),
-                None => None,
-            }
-        };
-        let (fleets, rate_limits, requests) =
-            tokio::join!(futures::future::join_all(fleets), rate_limits, self.requests(scope));
-        let now = std::time::UNIX_EPOCH.elapsed().ok().map(|time| time.as_secs().cast_signed());
-        let live = LiveEvidence {
-            now,
-            fleets: fleets.into_iter().collect(),
-            rate_limits,
-            requests,
-            ..LiveEvidence::default()
-        };
-        if live.requests.is_none() {
-            return live;
-        }
-        let wanted = probes::wanted(&Facts::new(outcome, &Sources::default(), Some(&live)));
-        LiveEvidence { probes: probe::all(wanted, self.host.is_some()).await, ..live }
+        futures::future::join_all(fleets).await.into_iter().collect()
     }
 
     /// Why having no connected proxy is inconclusive: the agent has just started, and proxies are still reconnecting.
@@ -284,6 +298,8 @@ fn proxy(delivery: &NodeDelivery, agent: &str, now: SystemTime) -> ProxyFacts {
         connected_seconds: seconds_since(*connected_since, now),
         connected_at: milliseconds(*connected_since),
         deliveries: types.iter().map(|(kind, delivery)| one_delivery(*kind, delivery, now)).collect(),
+        unsettled: types.iter().filter(|(_, delivery)| delivery.is_unsettled).map(|(kind, _)| *kind).collect(),
+        detached: None,
         admin: None,
     }
 }
@@ -305,17 +321,16 @@ fn awaited(here: usize, infra: &Known<InfraFacts>, running: Duration, back: Dura
     })
 }
 
-/// Why the local connections don't represent the fleet: ready proxies that aren't connected here may be connected to
-/// another agent, which has its own ledger.
-fn elsewhere(infra: &Known<InfraFacts>, here: usize) -> Option<String> {
-    let Known::Is(InfraFacts { ready, .. }) = infra else { return None };
-    let proxies = if *ready == 1 {
+/// Why nothing is known about a fleet that has `ready` proxies, if none is `connected`. `gaps` are the agents that
+/// didn't respond.
+fn none_connected(connected: usize, ready: usize, gaps: &[String]) -> Option<String> {
+    let proxies = if ready == 1 {
         "1 proxy is ready and not".to_owned()
     } else {
         format!("{ready} proxies are ready and none is")
     };
-    (here == 0 && *ready > 0)
-        .then(|| format!("{proxies} connected to this agent replica; another replica may serve it: try again"))
+    let next = gaps.first().map_or("check that proxies can reach the agent's xDS port", String::as_str);
+    (connected == 0 && ready > 0).then(|| format!("{proxies} connected to an agent replica that responds: {next}"))
 }
 
 /// An Envoy that runs on this host and isn't connected.
@@ -401,11 +416,10 @@ mod tests {
 
     #[test]
     fn proxies_of_another_replica_are_unknown_and_not_absent() {
-        let infra = |ready| Known::Is(InfraFacts { wanted: 2, ready, ..InfraFacts::default() });
-        assert!(elsewhere(&infra(2), 0).unwrap().contains("2 proxies are ready and none is connected"));
-        assert_eq!(elsewhere(&infra(2), 1), None);
-        assert_eq!(elsewhere(&infra(0), 0), None);
-        assert_eq!(elsewhere(&Known::unknown("?"), 0), None);
+        let why = none_connected(0, 2, &["agent replica b did not respond within 2 s".to_owned()]).unwrap();
+        assert!(why.contains("2 proxies are ready and none is connected") && why.contains("replica b"), "{why}");
+        assert_eq!(none_connected(1, 2, &[]), None);
+        assert_eq!(none_connected(0, 0, &[]), None);
     }
 
     #[test]

@@ -44,9 +44,35 @@ pub struct Told {
     /// How many rate limit services are connected to them.
     pub rate_limit_services: usize,
     /// Their recent requests, if those were asked for.
-    requests: Vec<(RuleId, RuleRequests)>,
+    pub(super) requests: Vec<(RuleId, RuleRequests)>,
     /// Whether all of them answered.
     pub is_complete: bool,
+    /// Why not, one sentence for each that didn't.
+    pub(super) gaps: Vec<String>,
+}
+
+impl Told {
+    fn missing(why: String) -> Self {
+        Self { gaps: vec![why], ..Self::default() }
+    }
+
+    fn merged(mut self, other: Self) -> Self {
+        let Self { proxies, rate_limit_services, requests, is_complete, gaps } = other;
+        self.proxies.extend(proxies);
+        self.rate_limit_services += rate_limit_services;
+        self.requests.extend(requests);
+        self.is_complete &= is_complete;
+        self.gaps.extend(gaps);
+        self
+    }
+}
+
+/// Another agent.
+#[derive(Debug, PartialEq, Eq)]
+struct Replica {
+    /// The name of its pod, or else its address.
+    name: String,
+    address: String,
 }
 
 /// The cached responses, and when they were fetched.
@@ -82,60 +108,40 @@ impl Peers {
         if let Some((_, known)) = remembered.filter(|(at, _)| at.elapsed() < REMEMBERED) {
             return known;
         }
-        let found = match tokio::time::timeout(ANSWER_LIMIT, self.addresses()).await {
-            Ok(Ok(addresses)) => {
-                let each = join_all(addresses.iter().map(|address| self.ask(address, None))).await;
-                let nobody = Told { is_complete: true, ..Told::default() };
-                each.into_iter().fold(
-                    nobody,
-                    |mut all, Told { proxies, rate_limit_services, requests: _, is_complete }| {
-                        all.proxies.extend(proxies);
-                        all.rate_limit_services += rate_limit_services;
-                        all.is_complete &= is_complete;
-                        all
-                    },
-                )
-            }
-            Ok(Err(error)) => {
-                tracing::warn!(%error, "can't discover the other agent replicas");
-                Told::default()
-            }
-            Err(_) => Told::default(),
-        };
+        let found = self.now(None).await;
         *self.remembered.lock().unwrap_or_else(PoisonError::into_inner) = Some((Instant::now(), found.clone()));
         found
     }
 
-    /// The recent requests of `scope` at the other agents. They aren't cached: a query has to see the last request.
-    pub async fn requests(&self, scope: &RequestScope) -> Vec<(RuleId, RuleRequests)> {
-        let Ok(Ok(addresses)) = tokio::time::timeout(ANSWER_LIMIT, self.addresses()).await else { return Vec::new() };
-        let each = join_all(addresses.iter().map(|address| self.ask(address, Some(scope)))).await;
-        each.into_iter().flat_map(|told| told.requests).collect()
+    /// Like `told`, and with the recent requests of `scope`. It isn't cached: a verdict has to see the last ACK and the
+    /// last request.
+    pub(super) async fn now(&self, scope: Option<&RequestScope>) -> Told {
+        let why = match tokio::time::timeout(ANSWER_LIMIT, self.replicas()).await {
+            Ok(Ok(replicas)) => {
+                let each = join_all(replicas.iter().map(|replica| self.ask(replica, scope))).await;
+                return each.into_iter().fold(Told { is_complete: true, ..Told::default() }, Told::merged);
+            }
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => format!("the API server did not respond within {} s", ANSWER_LIMIT.as_secs()),
+        };
+        tracing::warn!(error = why, "can't discover the other agent replicas");
+        Told::missing(format!("the agent can't list its other replicas: {why}"))
     }
 
-    /// The addresses of the other agents.
-    async fn addresses(&self) -> Result<Vec<String>, kube::Error> {
+    async fn replicas(&self) -> Result<Vec<Replica>, kube::Error> {
         let slices: Api<EndpointSlice> = Api::namespaced(self.client.clone(), &self.namespace);
         let slices = slices.list(&ListParams::default().labels(&format!("{SERVICE_NAME_LABEL}={SERVICE}"))).await?;
         Ok(others(&slices.items, &self.pod))
     }
 
-    async fn ask(&self, address: &str, scope: Option<&RequestScope>) -> Told {
-        match tokio::time::timeout(ANSWER_LIMIT, self.connected(address, scope)).await {
-            Ok(Ok(told)) => told,
-            Ok(Err(error)) => {
-                tracing::warn!(
-                    address,
-                    error = format!("{error:#}"),
-                    "can't query another agent replica for its proxies"
-                );
-                Told::default()
-            }
-            Err(_) => {
-                tracing::warn!(address, "timed out querying another agent replica for its proxies");
-                Told::default()
-            }
-        }
+    async fn ask(&self, Replica { name, address }: &Replica, scope: Option<&RequestScope>) -> Told {
+        let why = match tokio::time::timeout(ANSWER_LIMIT, self.connected(address, scope)).await {
+            Ok(Ok(told)) => return told,
+            Ok(Err(error)) => format!("can't be queried: {error:#}"),
+            Err(_) => format!("did not respond within {} s", ANSWER_LIMIT.as_secs()),
+        };
+        tracing::warn!(address, error = why, "can't query another agent replica for its proxies");
+        Told::missing(format!("agent replica {name} {why}"))
     }
 
     async fn connected(&self, address: &str, scope: Option<&RequestScope>) -> anyhow::Result<Told> {
@@ -160,22 +166,27 @@ impl Peers {
         Ok(Told {
             proxies: read.collect::<anyhow::Result<_>>()?,
             rate_limit_services: usize::try_from(rate_limit_services)?,
-            // An agent of an earlier release sends none.
-            requests: serde_json::from_slice(&requests).unwrap_or_default(),
+            // An agent without a request log sends none.
+            requests: if requests.is_empty() { Vec::new() } else { serde_json::from_slice(&requests)? },
             is_complete: true,
+            gaps: Vec::new(),
         })
     }
 }
 
-/// The addresses of ready endpoints, except for the pod `own`.
-fn others(slices: &[EndpointSlice], own: &str) -> Vec<String> {
+/// The ready replicas, except for the pod `own`. A dual-stack Service lists each of them twice.
+fn others(slices: &[EndpointSlice], own: &str) -> Vec<Replica> {
     let endpoints = slices.iter().flat_map(|slice| &slice.endpoints);
-    let ready = endpoints.filter(|endpoint| {
-        let is_ready = endpoint.conditions.as_ref().and_then(|conditions| conditions.ready).unwrap_or(true);
-        let pod = endpoint.target_ref.as_ref().and_then(|target| target.name.as_deref());
-        is_ready && pod != Some(own)
+    let ready = endpoints.filter(|it| it.conditions.as_ref().and_then(|conditions| conditions.ready) != Some(false));
+    let replicas = ready.filter_map(|endpoint| {
+        let address = endpoint.addresses.first()?.clone();
+        let pod = endpoint.target_ref.as_ref().and_then(|target| target.name.clone());
+        Some(Replica { name: pod.unwrap_or_else(|| address.clone()), address })
     });
-    ready.filter_map(|endpoint| endpoint.addresses.first().cloned()).collect()
+    let mut replicas: Vec<Replica> = replicas.filter(|replica| replica.name != own).collect();
+    replicas.sort_by(|a, b| a.name.cmp(&b.name));
+    replicas.dedup_by(|later, first| later.name == first.name);
+    replicas
 }
 
 #[cfg(test)]
@@ -189,7 +200,11 @@ mod tests {
         let endpoint = |pod: &str, address: &str, ready: bool| json!({"addresses": [address], "conditions": {"ready": ready}, "targetRef": {"kind": "Pod", "name": pod}});
         let slice = json!({"addressType": "IPv4", "endpoints": [
             endpoint("a", "10.0.0.1", true), endpoint("b", "10.0.0.2", true), endpoint("c", "10.0.0.3", false),
+            endpoint("b", "fd00::2", true),
         ]});
-        assert_eq!(others(&[serde_json::from_value(slice).unwrap()], "a"), ["10.0.0.2"]);
+        assert_eq!(
+            others(&[serde_json::from_value(slice).unwrap()], "a"),
+            [Replica { name: "b".into(), address: "10.0.0.2".into() }]
+        );
     }
 }

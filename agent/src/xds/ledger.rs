@@ -41,6 +41,9 @@ pub struct TypeDelivery {
     pub held: Vec<HeldBack>,
     /// The timing of the last responses, oldest first.
     pub passages: VecDeque<ResponseTiming>,
+    /// Whether the proxy hasn't been up to date since the last response. An ACK of the current version doesn't show
+    /// that: a version may take several responses, and a reverted change returns to a version that was ACKed before.
+    pub is_unsettled: bool,
 }
 
 /// How many responses of one type are remembered for a proxy.
@@ -62,6 +65,7 @@ impl TypeDelivery {
     pub fn send(&mut self, sent: Sent) {
         self.pass(ResponseTiming { version: sent.version.clone(), sent: sent.at, acknowledged: None });
         self.sent = Some(sent);
+        self.is_unsettled = true;
     }
 
     /// Records that the proxy has `version`: it ACKed a response, or was already up to date with nothing to send.

@@ -2,7 +2,7 @@
 
 use clap::{Args, ValueEnum};
 
-use super::output::Format;
+use super::output::{FailOn, Format};
 use super::selection::Scope;
 use super::source::{Agent, Files};
 
@@ -63,6 +63,10 @@ pub struct Explain {
     /// Manifests to ask.
     #[command(flatten)]
     pub files: Files,
+
+    /// Minimum severity that causes exit code 1
+    #[arg(long, value_enum, default_value_t = FailOn::Error, value_name = "SEVERITY")]
+    pub fail_on: FailOn,
 
     /// The agent to ask.
     #[command(flatten)]

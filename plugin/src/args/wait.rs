@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use gateway_shared::api::duration;
 
-use super::output::Format;
+use super::output::{FailOn, Format};
 use super::selection::Namespace;
 use super::source::Agent;
 
@@ -20,8 +20,11 @@ Examples:
   # Wait until every proxy has acknowledged the current version of a Route:
   {name} wait httproute/checkout -n shop --for=acked --timeout=30s
 
-Exits with 0 when all objects reach the state, and with 4 on timeout. If an object has an error that waiting cannot
-resolve, the command explains the error and exits with 1.
+  # Wait until a Gateway has an address and no other warning:
+  {name} wait gateway/edge -n infra --fail-on warning --timeout=10m
+
+Exits with 0 when all objects reach the state at every ready proxy, and with 4 on timeout. Warnings are printed. If an
+object has an error that waiting cannot resolve, the command explains the error and exits with 1.
 ")]
 pub struct Wait {
     /// TYPE/NAME or TYPE NAME of one or more objects to wait for
@@ -43,6 +46,10 @@ pub struct Wait {
     /// Maximum time to wait, such as 30s or 5m. 0 means no timeout
     #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = duration::from_flag)]
     pub timeout: Duration,
+
+    /// Minimum severity that causes exit code 1. With `warning`, the command also waits for the Gateway's address
+    #[arg(long, value_enum, default_value_t = FailOn::Error, value_name = "SEVERITY")]
+    pub fail_on: FailOn,
 
     /// The agent to ask.
     #[command(flatten)]

@@ -21,7 +21,7 @@ use gateway_shared::proto::v1::agent_client::AgentClient;
 use gateway_shared::proto::v1::inspect_client::InspectClient;
 use gateway_shared::proto::v1::logs_response::What;
 use gateway_shared::proto::v1::{
-    BootstrapRequest, BootstrapResponse, ConfigurationRequest, ExplainRequest, GraphRequest, JourneyRequest,
+    BootstrapRequest, BootstrapResponse, ClientTls, ConfigurationRequest, ExplainRequest, GraphRequest, JourneyRequest,
     LogLevelsRequest, LogsRequest, PreviewRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
     SendRequest, StatusRequest, Target, TraceRequest, TrafficRequest, VersionRequest, VersionResponse,
 };
@@ -79,12 +79,7 @@ type Client = AgentClient<Service>;
 
 impl Queries for RunningAgent<'_> {
     fn explain(&self, questions: &[Question]) -> Result<Vec<Report>, Failure> {
-        let all = questions.iter().any(|question| question.all);
-        let targets =
-            questions.iter().map(|Question { kind, key, all: _ }| target(*kind, &key.namespace, Some(&key.name)));
-        let request = ExplainRequest { targets: targets.collect(), all };
-        let answer = self.ask(|mut client| async move { client.explain(request).await })?;
-        answer.into_inner().reports.iter().map(|report| document(report)).collect()
+        Ok(self.reports(questions, false)?.0)
     }
 
     fn status(&self, request: StatusRequest) -> Result<StatusList, Failure> {
@@ -114,9 +109,9 @@ impl Queries for RunningAgent<'_> {
     }
 
     fn trace(&self, request: &Traced, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
-        let request = traced(request, gateway)?;
-        let answer = self.ask(|mut client| async move { client.trace(request).await })?;
-        document(&answer.into_inner().trace)
+        let asked = traced(request, gateway)?;
+        let answer = self.ask(|mut client| async move { client.trace(asked).await })?;
+        understood(request, document(&answer.into_inner().trace)?)
     }
 
     fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure> {
@@ -160,7 +155,37 @@ impl Queries for RunningAgent<'_> {
     }
 }
 
+/// Whether reports describe the objects as they were when the query began.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Freshness {
+    /// They do.
+    Current,
+    /// They may describe an earlier version, for this reason.
+    Behind(String),
+    /// The agent didn't check: it wasn't asked to, or is of an earlier release.
+    Unchecked,
+}
+
 impl RunningAgent<'_> {
+    /// Explains objects. With `check_freshness`, the agent first compares its translation with the current objects.
+    pub(crate) fn reports(
+        &self,
+        questions: &[Question],
+        check_freshness: bool,
+    ) -> Result<(Vec<Report>, Freshness), Failure> {
+        let all = questions.iter().any(|question| question.all);
+        let targets =
+            questions.iter().map(|Question { kind, key, all: _ }| target(*kind, &key.namespace, Some(&key.name)));
+        let request = ExplainRequest { targets: targets.collect(), all, check_freshness };
+        let answer = self.ask(|mut client| async move { client.explain(request).await })?.into_inner();
+        let freshness = match answer.behind {
+            Some(why) if why.is_empty() => Freshness::Current,
+            Some(why) => Freshness::Behind(why),
+            None => Freshness::Unchecked,
+        };
+        Ok((answer.reports.iter().map(|report| document(report)).collect::<Result<_, _>>()?, freshness))
+    }
+
     /// Why the agent can't be reached; `None` if it responds, be it with a refusal.
     pub(super) fn silence(&self) -> Option<Failure> {
         let asked = cluster::block_on(self.in_time(Duration::ZERO, async {
@@ -181,12 +206,18 @@ impl RunningAgent<'_> {
     ///
     /// # Errors
     /// When the agent is unreachable, times out, refuses, or responds in an unknown version.
-    pub fn send(&self, request: &Traced, gateway: Option<&ObjectKey>, all_proxies: bool) -> Result<Trace, Failure> {
+    pub fn send(
+        &self,
+        request: &Traced,
+        gateway: Option<&ObjectKey>,
+        tls: ClientTls,
+        all_proxies: bool,
+    ) -> Result<Trace, Failure> {
         let limit = self.connection.request_timeout.as_millis();
         let milliseconds = u64::try_from(limit).unwrap_or(u64::MAX);
-        let request = SendRequest { trace: Some(traced(request, gateway)?), all_proxies, milliseconds };
-        let answer = self.ask(|mut client| async move { client.send(request).await })?;
-        document(&answer.into_inner().trace)
+        let asked = SendRequest { trace: Some(traced(request, gateway)?), all_proxies, milliseconds, tls: Some(tls) };
+        let answer = self.ask(|mut client| async move { client.send(asked).await })?;
+        understood(request, document(&answer.into_inner().trace)?)
     }
 
     /// Gets how an object's latest changes propagated.
@@ -332,6 +363,15 @@ impl RunningAgent<'_> {
             }
         })
     }
+}
+
+/// Fails if the agent has traced another request. An older agent ignores the fields that it doesn't know.
+fn understood(request: &Traced, trace: Trace) -> Result<Trace, Failure> {
+    if trace.request == *request {
+        return Ok(trace);
+    }
+    let message = "the agent is too old to trace TCP, UDP, client certificates or PROXY headers";
+    Err(Failure::new(Exit::Undetermined, message).hint("upgrade the agent, or trace manifests with -f"))
 }
 
 /// Builds the API request to trace `request`.

@@ -12,7 +12,7 @@ use gateway_shared::explain::report;
 use gateway_shared::explain::words::list;
 
 pub use self::agent::RunningAgent;
-pub(crate) use self::agent::target;
+pub(crate) use self::agent::{Freshness, target};
 use self::direct::Direct;
 use self::direct::absence::{Absence, uninstalled};
 pub use self::location::AgentLocation;

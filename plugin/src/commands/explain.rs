@@ -9,11 +9,11 @@ use gateway_shared::explain::facts::Facts;
 use gateway_shared::explain::filter::Filter;
 use gateway_shared::explain::fix::edit;
 use gateway_shared::explain::question::Question;
-use gateway_shared::explain::report::{Finding, Layer, Report, Verdict};
-use gateway_shared::explain::status::Row;
+use gateway_shared::explain::report::{Finding, Report};
+use gateway_shared::explain::status::{Row, State, state_of};
 
 use crate::args::explain::{Explain, FixHow};
-use crate::args::output::{Document, Format};
+use crate::args::output::{Document, FailOn, Format};
 use crate::args::selection::{Target, targets_of_any};
 use crate::client::{Live, local, tell_gaps};
 use crate::commands::{explain_xds, fix, status};
@@ -31,7 +31,7 @@ const XDS: &str = "xds";
 /// # Errors
 /// When an argument is invalid, files can't be read, or the agent doesn't respond.
 pub fn run(asked: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Explain { object, scope, all, fix, yes, files, agent, output } = asked;
+    let Explain { object, scope, all, fix, yes, files, fail_on, agent, output } = asked;
     if let [word, name] = object.as_slice()
         && word == XDS
     {
@@ -55,7 +55,7 @@ pub fn run(asked: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) 
         match fix {
             Some(FixHow::Apply) if files.is_empty() => {
                 let unfixed = reports.iter().filter(|report| report.source.is_some() && report.fix().is_none());
-                let at_least = unfixed.map(|report| exit(report, true)).fold(at_least, Exit::max);
+                let at_least = unfixed.map(|report| exit(report, true, *fail_on)).fold(at_least, Exit::and);
                 return Ok(fix::in_cluster(&reports, &agent.connection, *yes, printer)?.max(at_least));
             }
             Some(FixHow::Apply) => {
@@ -74,7 +74,7 @@ pub fn run(asked: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) 
             }
             None => print(&reports, *output, printer)?,
         }
-        return Ok(reports.iter().map(|report| exit(report, true)).fold(at_least, Exit::max));
+        return Ok(reports.iter().map(|report| exit(report, true, *fail_on)).fold(at_least, Exit::and));
     }
     let offline = offline::as_applied(files, scope.namespace.as_deref(), reader, printer)?;
     let facts = Facts::new(&offline.outcome, &offline.sources, None);
@@ -98,7 +98,7 @@ pub fn run(asked: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) 
         Some(FixHow::Print) => fix::print(&reports, *output, None, printer)?,
         None => print(&reports, *output, printer)?,
     }
-    Ok(offline.exit(reports.iter().map(|report| exit(report, false)).max().unwrap_or(Exit::Fine)))
+    Ok(offline.exit(reports.iter().map(|report| exit(report, false, *fail_on)).fold(Exit::Fine, Exit::and)))
 }
 
 /// The questions for `targets`, each of which has to name one object. `namespace` is the default namespace.
@@ -153,13 +153,12 @@ pub(super) fn name_line(finding: &mut Finding, files: &[SourceFile]) {
     }
 }
 
-/// The exit code for a report. Files lack the state that only an agent has, so without an agent (`live`) an unknown
-/// verdict isn't an error.
-fn exit(report: &Report, live: bool) -> Exit {
-    match report.verdict {
-        Verdict::No => Exit::Problem,
-        Verdict::Unknown if live && !report.layers.iter().any(Layer::is_unused) => Exit::Undetermined,
-        Verdict::Unknown | Verdict::NotReached | Verdict::Yes => Exit::Fine,
+/// The exit code for a report: that of its row in `status`. An object of another controller doesn't fail a list, but
+/// here the user asked whether it serves.
+fn exit(report: &Report, live: bool, fail_on: FailOn) -> Exit {
+    match state_of(&report.layers, live).0 {
+        State::Foreign => Exit::Problem,
+        state => status::exit(state, live, fail_on),
     }
 }
 

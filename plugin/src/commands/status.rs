@@ -79,10 +79,7 @@ pub fn run(asked: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         (false, true) => Exit::Problem,
         (true, true) => Exit::Fine,
     };
-    let of_row = |row: &Row| {
-        if (row.state, *fail_on) == (State::Warning, FailOn::Warning) { Exit::Problem } else { exit(row.state, live) }
-    };
-    let exit = list.items.iter().map(of_row).chain([nothing, at_least]).max().unwrap_or(nothing);
+    let exit = list.items.iter().map(|row| exit(row.state, live, *fail_on)).fold(nothing.and(at_least), Exit::and);
     Ok(offline.map_or(exit, |offline| offline.exit(exit)))
 }
 
@@ -153,13 +150,11 @@ pub(super) fn missing<'s>(filter: &Filter, seen: impl Iterator<Item = &'s Subjec
     named.collect()
 }
 
-/// The exit code for an object in this state. Files lack the state that only an agent has, so without an agent (`live`)
-/// an unknown state isn't an error.
-pub(super) const fn exit(state: State, live: bool) -> Exit {
-    match state {
-        State::Broken => Exit::Problem,
-        State::Unknown if live => Exit::Undetermined,
-        State::Unknown | State::Warning | State::Valid | State::Serving | State::Unused | State::Foreign => Exit::Fine,
+/// The exit code for an object in this state, with `--fail-on`.
+pub(super) const fn exit(state: State, live: bool, fail_on: FailOn) -> Exit {
+    match (state, fail_on) {
+        (State::Warning, FailOn::Warning) => Exit::Problem,
+        _ => Exit::of(state, live),
     }
 }
 

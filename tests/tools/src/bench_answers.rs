@@ -160,13 +160,15 @@ async fn ask(documents: &[&str], size: usize) -> anyhow::Result<()> {
         for _ in 0..ROUNDS {
             let (mut client, started) = (client.clone(), Instant::now());
             match question {
-                "explain, wait" => drop(client.explain(ExplainRequest { targets: vec![target()], all: false }).await?),
+                "explain, wait" => {
+                    drop(client.explain(ExplainRequest { targets: vec![target()], ..Default::default() }).await?);
+                }
                 "status" => drop(client.status(StatusRequest::default()).await?),
                 "trace URL" => {
                     drop(client.trace(TraceRequest { request: request.clone(), gateway: String::new() }).await?);
                 }
                 "explain service" => {
-                    drop(client.explain(ExplainRequest { targets: vec![backend()], all: false }).await?);
+                    drop(client.explain(ExplainRequest { targets: vec![backend()], ..Default::default() }).await?);
                 }
                 "proxies" => drop(client.proxies(ProxiesRequest::default()).await?),
                 // As many as are drawn one by one.

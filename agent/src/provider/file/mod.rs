@@ -4,6 +4,7 @@
 
 mod last_valid;
 mod scan;
+mod scans;
 mod store;
 mod watch;
 
@@ -12,6 +13,7 @@ use std::sync::Arc;
 
 use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
 pub use last_valid::Memory;
+pub use scans::Scans;
 use tokio::sync::watch::{Receiver, channel};
 use tokio_util::sync::CancellationToken;
 
@@ -23,16 +25,17 @@ use crate::provider::Loaded;
 ///
 /// In a directory, files ending in `.yaml`, `.yml` and `.json` are read; subdirectories and hidden files are not. A
 /// path that doesn't exist yet is waited for. `memory` provides the last valid content of a file that is broken at
-/// startup. `known` lists the kinds of extension servers.
+/// startup. `known` lists the kinds of extension servers. `scans` requests a scan at any time.
 pub fn start(
     paths: Vec<PathBuf>,
     known: Vec<GroupVersionKind>,
     memory: Memory,
+    scans: Scans,
     tasks: &Tasks,
     stop: CancellationToken,
 ) -> Receiver<Option<Arc<Loaded>>> {
     let (sender, receiver) = channel(None);
-    tasks.essential("file watcher", watch::run(paths, known, memory, sender, stop));
+    tasks.essential("file watcher", watch::run(paths, known, memory, scans, sender, stop));
     receiver
 }
 

@@ -25,7 +25,14 @@ async fn watched(path: &Path) -> Watched {
 
 async fn remembering(path: &Path, memory: Memory) -> Watched {
     let stop = CancellationToken::new();
-    let mut loaded = start(vec![path.to_owned()], Vec::new(), memory, &Tasks::new(stop.clone()), stop.clone());
+    let mut loaded = start(
+        vec![path.to_owned()],
+        Vec::new(),
+        memory,
+        super::Scans::default(),
+        &Tasks::new(stop.clone()),
+        stop.clone(),
+    );
     loaded.wait_for(Option::is_some).await.unwrap();
     Watched { loaded, _stop: stop.drop_guard() }
 }

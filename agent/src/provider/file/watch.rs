@@ -16,6 +16,7 @@ use tracing::{info, warn};
 use super::Loaded;
 use super::last_valid::Memory;
 use super::scan::{self, Stamp, folders, whole};
+use super::scans::{Scanned, Scans};
 use super::store::Store;
 use crate::program::waiting::sleep_until;
 
@@ -34,6 +35,7 @@ pub(super) async fn run(
     paths: Vec<PathBuf>,
     known: Vec<GroupVersionKind>,
     memory: Memory,
+    scans: Scans,
     out: watch::Sender<Option<Arc<Loaded>>>,
     stop: CancellationToken,
 ) {
@@ -45,6 +47,7 @@ pub(super) async fn run(
     let mut touched = BTreeSet::new();
     let mut rescan = tokio::time::interval(RESCAN);
     rescan.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let (mut requests, mut answered) = (scans.requests(), 0);
     loop {
         let next = writing.next_deadline().into_iter().chain(scanner.look_again_at).min();
         tokio::select! {
@@ -58,6 +61,15 @@ pub(super) async fn run(
             }
             () = sleep_until(next) => {}
             _ = rescan.tick() => watcher.watch(&paths),
+            Ok(()) = requests.changed() => {}
+        }
+        let requested = *requests.borrow_and_update();
+        if requested > answered {
+            while let Ok(event) = events.try_recv() {
+                note(event, &mut touched, &mut writing);
+            }
+            // Two edits in quick succession may leave the same size and time.
+            scanner.stamps.clear();
         }
         writing.settle(Instant::now());
         let leave_alone = writing.paths();
@@ -75,6 +87,10 @@ pub(super) async fn run(
                 if let Some(loaded) = news {
                     report(out.borrow().as_deref(), &loaded);
                     out.send_replace(Some(Arc::new(loaded)));
+                }
+                if requested > answered {
+                    answered = requested;
+                    scans.finish(requested, scanner.result(out.borrow().clone()));
                 }
             }
             Err(error) => {
@@ -195,6 +211,8 @@ struct Scanner {
     complete: Option<bool>,
     /// When the next rescan is due, even without an event.
     look_again_at: Option<Instant>,
+    /// A file that the last scan skipped because it is being written.
+    skipped: Option<PathBuf>,
 }
 
 impl Scanner {
@@ -208,7 +226,17 @@ impl Scanner {
             earlier: None,
             complete: None,
             look_again_at: None,
+            skipped: None,
         }
+    }
+
+    /// The `loaded` objects, if the last scan left nothing for later.
+    fn result(&self, loaded: Option<Arc<Loaded>>) -> Scanned {
+        if let Some(path) = &self.skipped {
+            return Err(format!("{} is still being written", path.display()));
+        }
+        let loaded = loaded.filter(|_| self.look_again_at.is_none());
+        loaded.ok_or_else(|| "the agent is waiting a moment for further changes of the files".to_owned())
     }
 
     /// Reads the files that may have changed, except those in `leave_alone`. Returns the new set if anything changed,
@@ -230,6 +258,7 @@ impl Scanner {
             self.stamps.remove(&path);
         }
         let mut files: Vec<_> = found.files.into_iter().collect();
+        self.skipped = files.iter().map(|(path, _)| path).find(|path| leave_alone.contains(&whole(path))).cloned();
         files.retain(|(path, stamp)| {
             let name = whole(path);
             let same = self.stamps.get(path).is_some_and(|earlier| !stamp.differs(earlier));

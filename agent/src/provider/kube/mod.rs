@@ -31,7 +31,7 @@ use tokio::sync::mpsc;
 use tokio::sync::watch::{Receiver, channel};
 use tokio_util::sync::CancellationToken;
 
-pub use reader::unread_secrets;
+pub use reader::{first_outdated, unread_secrets};
 pub use registry::api_resource;
 pub use status_cache::{SeenChanges, SeenObject, StatusCache};
 

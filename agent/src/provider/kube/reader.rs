@@ -20,6 +20,7 @@ use super::raw::Raw;
 use super::registry::{WATCHED, Watched};
 use super::secrets::Version;
 use super::source::Source;
+use super::status_cache::StatusCache;
 use super::store::Event;
 
 /// How many are read at once.
@@ -73,6 +74,38 @@ pub async fn unread_secrets(client: &Client, objects: &[AnyObject], known: &Reso
         decode(watched, found.value)?.result.ok()
     });
     futures::stream::iter(read).buffer_unordered(AT_ONCE).filter_map(std::future::ready).collect().await
+}
+
+/// Says which of `objects`, or of the Secrets and ConfigMaps that they refer to, differs between `known` and the API
+/// server; `None` if none does. Generations can't show that: Secrets have none, labels don't change them, and an object
+/// that is recreated starts at 1 again.
+pub async fn first_outdated(
+    client: &Client,
+    seen: &StatusCache,
+    known: &Resources,
+    mut objects: BTreeSet<(ObjectKind, ObjectKey)>,
+) -> Option<String> {
+    let stored: Vec<AnyObject> = objects.iter().filter_map(|(kind, key)| known.get(kind.names().kind, key)).collect();
+    for kind in [ObjectKind::Secret, ObjectKind::ConfigMap] {
+        let named = stored.iter().flat_map(|object| named_by(object, kind));
+        // One that is missing is an error of the object that refers to it.
+        objects.extend(named.filter(|key| known.get(kind.names().kind, key).is_some()).map(|key| (kind, key)));
+    }
+    let compared = objects.into_iter().map(|(kind, key)| async move {
+        let watched = WATCHED.iter().find(|watched| watched.row == kind && kind != ObjectKind::Extension)?;
+        let version = watched.fixed_version().or_else(|| seen.version(watched.kind))?;
+        let source = watched.source(watched.namespaced.then(|| Arc::clone(&key.namespace)));
+        let (api, name) = (watched.api::<Raw>(client, version, &source), watched.kind);
+        let current = match tokio::time::timeout(LIMIT, api.get_opt(&key.name)).await {
+            Ok(Ok(found)) => found.and_then(|raw| decode(watched, raw.value)?.result.ok()),
+            Ok(Err(error)) => return Some(format!("the agent can't read {name} {key}: {error}")),
+            Err(_) => return Some(format!("the API server did not send {name} {key} to the agent in time")),
+        };
+        (current != known.get(name, &key))
+            .then(|| format!("the agent hasn't seen the latest version of {name} {key} yet"))
+    });
+    let outdated = futures::stream::iter(compared).buffered(AT_ONCE).filter_map(std::future::ready);
+    std::pin::pin!(outdated).next().await
 }
 
 /// Fetches one Secret; `None` if the request fails or the Secret was deleted, which the watch will report.

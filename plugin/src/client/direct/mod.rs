@@ -15,18 +15,17 @@ use gateway_shared::api::kinds::{Capability, ObjectKind};
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::explain::direct::preview::preview;
 use gateway_shared::explain::direct::reading::{ObjectId, Reading};
+use gateway_shared::explain::explain;
 use gateway_shared::explain::extension_kind::meant;
-use gateway_shared::explain::facts::Facts;
 use gateway_shared::explain::facts::concern::{self, Concern};
 use gateway_shared::explain::facts::evidence::{FleetEvidence, Known, LiveEvidence, RateLimitFacts, SnapshotFacts};
 use gateway_shared::explain::filter::Filter;
 use gateway_shared::explain::graph::{Graph, Readable, Selection};
 use gateway_shared::explain::proxies::ProxyList;
 use gateway_shared::explain::question::{Kind, Question};
-use gateway_shared::explain::report::{Layer, Report, Source, Subject, Verdict};
-use gateway_shared::explain::status::{State, StatusList, status};
+use gateway_shared::explain::report::{Report, Source, Subject};
+use gateway_shared::explain::status::{StatusList, status};
 use gateway_shared::explain::words::list;
-use gateway_shared::explain::{explain, layers};
 use gateway_shared::inspect::levels::LogLevelList;
 use gateway_shared::inspect::resources::ResourceList;
 use gateway_shared::inspect::traffic::Silent;
@@ -161,7 +160,10 @@ impl<'a> Direct<'a> {
         if !new.is_empty() {
             let answers = cluster::block_on(async {
                 let cluster = Cluster::connect(&self.asked.connection).await?;
-                Ok(at_once(&new, |(fleet, snapshot)| proxies::of(&cluster, loaded, fleet, &snapshot.table)).await)
+                Ok(at_once(&new, |(fleet, snapshot)| {
+                    proxies::of(&cluster, loaded, fleet, &snapshot.table, self.absence.is_installed)
+                })
+                .await)
             })?;
             self.fleets.borrow_mut().extend(answers.into_iter().map(|((fleet, _), it)| of_fleet(&fleet.ir_key, it)));
         }
@@ -203,8 +205,7 @@ impl Queries for Direct<'_> {
         let live = self.evidence(&loaded, concern.keys())?;
         let facts = loaded.facts(Some(&live));
         let found = status(&facts, &filter);
-        let warned = found.items.iter().filter(|row| row.state == State::Warning).map(|row| &row.object);
-        let source = self.source(&loaded, behind_a_warning(&facts, warned));
+        let source = self.source(&loaded, None);
         Ok(StatusList { hidden: hidden(facts.reading(), &filter), source, ..found })
     }
 
@@ -216,9 +217,7 @@ impl Queries for Direct<'_> {
         let live = self.evidence(&loaded, concern.keys())?;
         let facts = loaded.facts(Some(&live));
         let (drawn, hidden) = (local::graph(&facts, &filter, *limit), hidden(facts.reading(), &filter));
-        let warned = drawn.nodes.iter().filter(|node| node.state == State::Warning);
-        let unknown = behind_a_warning(&facts, warned.filter_map(|node| node.object.as_ref()));
-        let unknown = unknown.or_else(|| hidden.first().filter(|_| drawn.nodes.is_empty()).cloned());
+        let unknown = hidden.first().filter(|_| drawn.nodes.is_empty()).cloned();
         Ok(Graph { hidden, source: self.source(&loaded, unknown), ..drawn })
     }
 
@@ -272,15 +271,6 @@ impl Queries for Direct<'_> {
 
 fn asked(object: &Subject) -> Option<(Kind, ObjectKey)> {
     Some((Kind::parse(&object.kind)?, ObjectKey::new(&object.namespace, &object.name)))
-}
-
-/// An unknown layer of one of the `warned` objects. Their state shows the warning instead, and would exit with 0.
-fn behind_a_warning<'s>(facts: &Facts<'_>, mut warned: impl Iterator<Item = &'s Subject>) -> Option<String> {
-    warned.find_map(|object| {
-        let (kind, key) = asked(object)?;
-        let unknown = layers(facts, kind, &key).into_iter().find(|layer| layer.verdict == Verdict::Unknown)?;
-        (unknown.reason() != Layer::NO_CONFIGURATION).then(|| format!("for {object}, {}", unknown.reason()))
-    })
 }
 
 /// What `filter` asks for and may exist without having been read, one sentence each.

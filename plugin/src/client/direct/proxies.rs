@@ -6,7 +6,7 @@ use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_shared::explain::direct::presence::under_our_names;
 use gateway_shared::explain::direct::translation::key_of;
-use gateway_shared::explain::facts::evidence::{AdminFacts, InfraFacts, Known, ProxyFacts};
+use gateway_shared::explain::facts::evidence::{AdminFacts, Detached, InfraFacts, Known, ProxyFacts};
 use gateway_shared::explain::facts::requests::RuleId;
 use gateway_shared::gatewayapi::fleets::fleet::Fleet;
 use gateway_shared::inspect::admin::clusters::Statuses;
@@ -35,15 +35,20 @@ const ADMIN_PORT: u16 = 19000;
 /// The maximum number of proxies queried per fleet. They are alike, and each sends all its routes.
 const QUERIED: usize = 2;
 
+/// The gauge that says whether Envoy has an xDS stream.
+const CONNECTED: &str = "control_plane.connected_state";
+
 /// The maximum size of a response, in bytes.
 const BYTES: usize = 128 << 20;
 
 /// The proxies of `fleet` and their infrastructure, or why they are unknown. `table` is its local translation.
+/// `has_agent` says that an agent is installed, and doesn't respond.
 pub(super) async fn of(
     cluster: &Cluster,
     loaded: &Loaded,
     fleet: &Fleet,
     table: &Table,
+    has_agent: bool,
 ) -> Result<(Vec<ProxyFacts>, InfraFacts), String> {
     let gateway = fleet.gateways.first().ok_or("no Gateway uses these proxies")?.gateway.key();
     let stored = loaded.stored.objects.iter().find(|(kind, it)| *kind == ObjectKind::Gateway && key_of(it) == gateway);
@@ -65,9 +70,21 @@ pub(super) async fn of(
             pod.metadata.name.as_deref().unwrap_or_default(),
         );
         // A pod that is starting has no configuration yet, and gets no traffic.
-        let admin = if index < ready.clamp(1, QUERIED) { Some(forwarded(cluster, &key, table).await) } else { None };
-        let admin = admin.map(|answer| answer.map_or_else(Known::Unknown, Known::Is));
-        proxies.push(ProxyFacts { node: key.name.to_string(), connected: true, admin, ..ProxyFacts::default() });
+        let (admin, detached) = if index < ready.clamp(1, QUERIED) {
+            match forwarded(cluster, &key, table, has_agent).await {
+                Ok((admin, detached)) => (Some(Known::Is(admin)), detached),
+                Err(why) => (Some(Known::Unknown(why)), None),
+            }
+        } else {
+            (None, None)
+        };
+        proxies.push(ProxyFacts {
+            node: key.name.to_string(),
+            connected: true,
+            admin,
+            detached,
+            ..ProxyFacts::default()
+        });
     }
     let addresses = entries("addresses").map(|address| text(address, "value")).collect();
     Ok((proxies, InfraFacts { wanted: pods.len(), ready, behind_service: true, addresses, trouble, remedy: None }))
@@ -123,7 +140,12 @@ fn has_ended(pod: &Pod) -> bool {
 }
 
 /// Queries the Envoy in `pod`, within `--request-timeout`.
-async fn forwarded(cluster: &Cluster, pod: &ObjectKey, table: &Table) -> Result<AdminFacts, String> {
+async fn forwarded(
+    cluster: &Cluster,
+    pod: &ObjectKey,
+    table: &Table,
+    has_agent: bool,
+) -> Result<(AdminFacts, Option<Detached>), String> {
     let asked = async {
         let pods: Api<Pod> = Api::namespaced(cluster.client.clone(), &pod.namespace);
         let mut forwarder = pods.portforward(&pod.name, &[ADMIN_PORT]).await.map_err(|error| match causes(&error) {
@@ -133,7 +155,7 @@ async fn forwarded(cluster: &Cluster, pod: &ObjectKey, table: &Table) -> Result<
             why => format!("can't port-forward to pod {pod}: {why}"),
         })?;
         let stream = forwarder.take_stream(ADMIN_PORT).ok_or("the port wasn't forwarded")?;
-        let facts = admin(Box::new(stream), table).await;
+        let facts = admin(Box::new(stream), table, has_agent).await;
         forwarder.abort();
         facts.map_err(|why| format!("can't query Envoy's admin interface on port {ADMIN_PORT}: {why}"))
     };
@@ -142,7 +164,11 @@ async fn forwarded(cluster: &Cluster, pod: &ObjectKey, table: &Table) -> Result<
 }
 
 /// Queries the Envoy at the other end of `stream`.
-async fn admin(stream: Box<dyn Bidirectional>, table: &Table) -> Result<AdminFacts, String> {
+async fn admin(
+    stream: Box<dyn Bidirectional>,
+    table: &Table,
+    has_agent: bool,
+) -> Result<(AdminFacts, Option<Detached>), String> {
     let (mut sender, connection) = handshake(TokioIo::new(stream)).await.map_err(|error| causes(&error))?;
     // It ends when the sender is dropped.
     tokio::spawn(connection);
@@ -155,7 +181,19 @@ async fn admin(stream: Box<dyn Bidirectional>, table: &Table) -> Result<AdminFac
     get(&mut sender, "/clusters").await?.lines().for_each(|line| statuses.read(line));
     let ailing = statuses.ailing(|_, _, counts| counts.failure());
     let found = AdminFacts { rules, ailing, ..facts(listeners, warming, &statuses) };
-    Ok(under_our_names(found, &get(&mut sender, "/listeners").await?, table))
+    let found = under_our_names(found, &get(&mut sender, "/listeners").await?, table);
+    // The stream to an agent that hangs stays open.
+    let why = if has_agent {
+        "the agent is stopped or doesn't respond"
+    } else if get(&mut sender, &format!("/stats?filter={CONNECTED}")).await?.contains(&format!("{CONNECTED}: 0")) {
+        "the proxy isn't connected to a control plane"
+    } else {
+        return Ok((found, None));
+    };
+    let addresses =
+        |(cluster, hosts): (String, Vec<(_, String, _)>)| (cluster, hosts.into_iter().map(|it| it.1).collect());
+    let endpoints = statuses.endpoints().into_iter().map(addresses).collect();
+    Ok((found, Some(Detached { why: why.to_owned(), endpoints })))
 }
 
 async fn get(sender: &mut SendRequest<Empty<Bytes>>, path: &str) -> Result<String, String> {
@@ -185,6 +223,7 @@ mod tests {
             "cart::observability_name::cart\ncart::10.0.0.1:80::cx_active::0\ncart::10.0.0.1:80::cx_connect_fail::3\n\
              cart::10.0.0.1:80::health_flags::healthy\n",
             "infra/edge/web::0.0.0.0:10080\n",
+            "control_plane.connected_state: 0\n",
         ];
         let (ours, mut envoy) = tokio::io::duplex(4096);
         let methods = tokio::spawn(async move {
@@ -197,8 +236,9 @@ mod tests {
             }
             methods
         });
-        let facts = admin(Box::new(ours), &Table::default()).await.unwrap();
-        assert_eq!(methods.await.unwrap(), ["GET"; 5]);
+        let (facts, detached) = admin(Box::new(ours), &Table::default(), false).await.unwrap();
+        assert_eq!(detached.unwrap().why, "the proxy isn't connected to a control plane");
+        assert_eq!(methods.await.unwrap(), ["GET"; 6]);
         assert_eq!(facts.active_listeners, ["infra/edge/web"]);
         assert_eq!(facts.rules, ["httproute/shop/a/rule/0".to_owned()].into());
         assert_eq!(facts.endpoints["cart"], EndpointCount { healthy: 1, total: 1 });

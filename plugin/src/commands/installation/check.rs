@@ -12,7 +12,7 @@ use crate::client::{AgentLocation, Live};
 use crate::cluster::{self, Cluster};
 use crate::exit::{Exit, Failure, Outcome};
 use crate::input::Reader;
-use crate::installation::checks::running::{of_traffic, outside_of_clusters};
+use crate::installation::checks::running::{of_objects, outside_of_clusters};
 use crate::installation::checks::{self, Check};
 use crate::installation::facts::running::{Known, Running};
 use crate::installation::gateway_api::{Bundle, Source};
@@ -43,7 +43,7 @@ pub fn run(asked: &Asked, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     if is_running && !matches!(Live::new(agent)?.way(), AgentLocation::Cluster { .. }) {
         let (version, proxies) = of_agent(agent);
         let mut checks = outside_of_clusters(&version, &proxies);
-        checks.extend(version.is_ok().then(|| traffic(agent)).flatten());
+        checks.extend(version.is_ok().then(|| objects(agent)).unwrap_or_default());
         return tell(&checks, &checks::Differences::default(), *output, printer);
     }
     let settings = Settings { namespace: agent.control_plane_namespace.clone(), ..Settings::default() };
@@ -78,13 +78,14 @@ pub fn run(asked: &Asked, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     }
     let mut checks = if is_running { prepared.health() } else { prepared.checks() };
     let responds = prepared.facts.running.as_ref().is_some_and(|running| running.agent.is_ok());
-    checks.extend(responds.then(|| traffic(agent)).flatten());
+    checks.extend(responds.then(|| objects(agent)).unwrap_or_default());
     tell(&checks, &prepared.facts.differences, *output, printer)
 }
 
-/// The check for the Routes whose traffic has a problem, if there are any.
-fn traffic(agent: &Agent) -> Option<Check> {
-    of_traffic(&Live::new(agent).ok()?.status(StatusRequest::default()).ok()?.items)
+/// The checks for the objects that `status` finds a problem with.
+fn objects(agent: &Agent) -> Vec<Check> {
+    let list = Live::new(agent).and_then(|live| live.status(StatusRequest::default()));
+    of_objects(&list.map(|list| list.items).map_err(|failure| failure.to_string()))
 }
 
 /// Queries the agent for its version and its proxies.

@@ -9,7 +9,7 @@ use gateway_shared::proto::v1::GraphRequest;
 use crate::args::output::Document;
 use crate::args::visual::graph::{Drawing, Graph};
 use crate::client::{Live, local, tell_gaps};
-use crate::commands::status::{absent, asked_for, exit, filter, missing, usage};
+use crate::commands::status::{absent, asked_for, filter, missing, usage};
 use crate::exit::{Exit, Failure, Outcome};
 use crate::input::Reader;
 use crate::offline;
@@ -69,7 +69,7 @@ pub fn run(asked: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
             && node.layer == Some(LayerName::Attachment)
     };
     let told = drawn.nodes.iter().filter(|node| !is_unread(node));
-    let worst = told.map(|node| exit(node.state, live)).chain([absent, at_least]).max().unwrap_or(absent);
+    let worst = told.map(|node| Exit::of(node.state, live)).fold(absent.and(at_least), Exit::and);
     Ok(offline.map_or(worst, |offline| offline.exit(worst)))
 }
 

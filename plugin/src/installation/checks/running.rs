@@ -187,20 +187,23 @@ pub fn outside_of_clusters(agent: &Known<Found>, proxies: &Known<ProxyList>) -> 
     }
 }
 
-/// The check for the Routes among `rows` that `status` faults in the traffic layer; `None` if there are none.
-pub fn of_traffic(rows: &[Row]) -> Option<Check> {
-    let is_meant = |row: &&Row| {
-        row.object.kind.ends_with("Route")
-            && row.layer == Some(LayerName::Warming)
-            && matches!(row.state, State::Broken | State::Warning)
+/// A check for each state among the rows of `status` that isn't healthy. It names the first object in that state.
+pub fn of_objects(rows: &Known<Vec<Row>>) -> Vec<Check> {
+    let rows = match rows {
+        Ok(rows) => rows,
+        Err(why) => return vec![Check::unknown("whether Gateways and Routes serve", why)],
     };
-    let mut failing = rows.iter().filter(is_meant);
-    let worst = failing.next()?;
-    let more =
-        Some(failing.count()).filter(|more| *more > 0).map(|more| format!(" (and {more} more)")).unwrap_or_default();
-    let text = format!("traffic to {}{more}: {}", worst.object, worst.why);
-    let fix = format!("kubectl gateway explain {}", worst.object.as_arguments());
-    Some(if worst.state == State::Broken { Check::bad(text, fix) } else { Check::doubtful(text, fix) })
+    let check = |(state, mark): (State, Mark)| {
+        let mut alike = rows.iter().filter(|row| row.state == state);
+        let Row { object, layer, why, .. } = alike.next()?;
+        let more = Some(alike.count()).filter(|more| *more > 0).map(|more| format!(" (and {more} more)"));
+        let place = if *layer == Some(LayerName::Warming) { "traffic to " } else { "" };
+        let unknown = if state == State::Unknown { "unknown, because " } else { "" };
+        let text = format!("{place}{object}{}: {unknown}{why}", more.unwrap_or_default());
+        Some(Check { mark, text, fix: Some(format!("kubectl gateway explain {}", object.as_arguments())) })
+    };
+    let marks = [(State::Broken, Mark::No), (State::Unknown, Mark::Unknown), (State::Warning, Mark::Warning)];
+    marks.into_iter().filter_map(check).collect()
 }
 
 fn of_versions(found: &Found) -> Vec<Check> {

@@ -15,7 +15,7 @@ use super::filter::Filter;
 use super::findings as catalogue;
 use super::layers::attachment::ATTACHED;
 use super::question::Kind;
-use super::report::{API_VERSION, Layer, LayerName, Severity, Source, Subject, Verdict};
+use super::report::{API_VERSION, Finding, Layer, LayerName, Severity, Source, Subject, Verdict};
 use super::subjects::{at_the_source, gateway, gateway_class, listener_set, policy, route, used};
 use super::words;
 
@@ -151,7 +151,7 @@ pub fn status(facts: &Facts<'_>, filter: &Filter) -> StatusList {
     let mut items = Vec::new();
     let row = |subject: Subject, parent, layers| {
         let layers = at_the_source(facts, &subject, layers);
-        row(subject, parent, &layers)
+        row(subject, parent, &layers, facts.live.is_some())
     };
     let resources = &facts.outcome.resources;
     for class in resources.gateway_classes().iter().filter(|class| filter.wants(Kind::GatewayClass, &class.metadata)) {
@@ -235,7 +235,7 @@ fn unread(facts: &Facts<'_>, filter: &Filter) -> Vec<Row> {
         let is_meant = filter.namespace.as_ref().is_none_or(|wanted| namespace.is_empty() || wanted == namespace)
             && (filter.objects.is_empty() || filter.objects.iter().any(is_it));
         let layer = Layer::no(LayerName::Attachment, format!("it is ignored: {fault}"), vec![broken(fault, &object)]);
-        (!is_known && is_meant).then(|| row(object, String::new(), &[layer]))
+        (!is_known && is_meant).then(|| row(object, String::new(), &[layer], true))
     };
     facts.sources.faults.iter().filter_map(row).collect()
 }
@@ -248,30 +248,41 @@ fn is_foreign(layer: &Layer) -> bool {
         && layer.evidence.iter().all(|fact| fact.label != ATTACHED)
 }
 
-/// Summarizes `layers` in a row: the first that is broken, else the first with a warning, else the first unknown.
-pub(super) fn row(object: Subject, parent: String, layers: &[Layer]) -> Row {
+/// The state of an object with these `layers`, and the layer to look at. Every command takes its result from here.
+///
+/// A broken layer comes first, then an unknown one, then a warning. Unless the answer `is_live`, only files were read,
+/// so unknown layers are expected and come last.
+pub fn state_of(layers: &[Layer], is_live: bool) -> (State, Option<&Layer>) {
     let first = |verdict| layers.iter().find(|layer| layer.verdict == verdict);
-    let (state, layer) = if let Some(layer) = first(Verdict::No) {
-        (if is_foreign(layer) { State::Foreign } else { State::Broken }, Some(layer))
-    } else if let Some(layer) = layers.iter().find(|layer| layer.has_warning()) {
-        (State::Warning, Some(layer))
-    } else if let Some(layer) = layers.first().filter(|layer| layer.is_unused()) {
-        (State::Unused, Some(layer))
-    } else if let Some(layer) = first(Verdict::Unknown) {
-        let only_files = layer.summary.ends_with(NO_AGENT);
-        (if only_files { State::Valid } else { State::Unknown }, Some(layer))
-    } else {
-        (State::Serving, None)
-    };
-    let finding = layer.and_then(|layer| layer.findings.iter().find(|finding| finding.severity != Severity::Info));
-    let why = match (state, layer, finding) {
-        (State::Warning, _, Some(finding)) => finding.cause.clone(),
+    let (warned, unused) = (layers.iter().find(|it| it.has_warning()), layers.first().filter(|it| it.is_unused()));
+    match (first(Verdict::No), first(Verdict::Unknown).filter(|_| unused.is_none()), warned) {
+        (Some(layer), ..) => (if is_foreign(layer) { State::Foreign } else { State::Broken }, Some(layer)),
+        (None, Some(layer), _) if is_live => (State::Unknown, Some(layer)),
+        (None, _, Some(layer)) => (State::Warning, Some(layer)),
+        (None, Some(layer), None) if layer.reason() == NO_AGENT => (State::Valid, Some(layer)),
+        (None, Some(layer), None) => (State::Unknown, Some(layer)),
+        (None, None, None) => (if unused.is_some() { State::Unused } else { State::Serving }, unused),
+    }
+}
+
+/// Summarizes `layers` in a row. An unknown row also mentions the first warning.
+pub(super) fn row(object: Subject, parent: String, layers: &[Layer], is_live: bool) -> Row {
+    let (state, layer) = state_of(layers, is_live);
+    let finding = layer.and_then(first_problem);
+    let warning = layers.iter().find(|it| state == State::Unknown && it.has_warning()).and_then(first_problem);
+    let why = match (state, layer, finding, warning) {
+        (State::Warning, _, Some(finding), _) => finding.cause.clone(),
         (State::Valid, ..) => "based on files only".to_owned(),
-        (_, Some(layer), _) => layer.reason().to_owned(),
+        (_, Some(layer), None, Some(warning)) => format!("{}; warning: {}", layer.reason(), warning.cause),
+        (_, Some(layer), ..) => layer.reason().to_owned(),
         _ => String::new(),
     };
-    let code = finding.map(|finding| finding.code.clone());
+    let code = finding.or(warning).map(|finding| finding.code.clone());
     Row { object, parent, state, layer: layer.map(|layer| layer.name), why, code }
+}
+
+fn first_problem(layer: &Layer) -> Option<&Finding> {
+    layer.findings.iter().find(|finding| finding.severity != Severity::Info)
 }
 
 #[cfg(test)]
@@ -289,19 +300,30 @@ mod tests {
         };
         let layers =
             [Layer::unknown(LayerName::Delivery, "nobody answers"), Layer::no(LayerName::Warming, "cold", Vec::new())];
-        let broken = row(subject.clone(), String::new(), &layers);
+        let broken = row(subject.clone(), String::new(), &layers, true);
         assert_eq!(
             (broken.state, broken.layer, broken.why.as_str()),
             (State::Broken, Some(LayerName::Warming), "cold")
         );
         let finding = catalogue::FOREIGN_CLASS.found(subject.clone(), "of another controller");
         let foreign =
-            row(subject.clone(), String::new(), &[Layer::no(LayerName::Attachment, "not ours", vec![finding])]);
+            row(subject.clone(), String::new(), &[Layer::no(LayerName::Attachment, "not ours", vec![finding])], true);
         assert_eq!((foreign.state, foreign.code.as_deref()), (State::Foreign, Some("EGX-1104")));
         assert!(State::Serving < State::Foreign, "an object that serves at one parent serves");
-        let unknown = row(subject, String::new(), &layers[..1]);
+        let unknown = row(subject, String::new(), &layers[..1], true);
         assert_eq!((unknown.state, unknown.why.as_str()), (State::Unknown, "nobody answers"));
-        let valid = row(unknown.object, String::new(), &[Layer::unknown(LayerName::Delivery, NO_AGENT)]);
+        let valid = row(unknown.object, String::new(), &[Layer::unknown(LayerName::Delivery, NO_AGENT)], false);
         assert_eq!(valid.state, State::Valid);
+    }
+
+    #[test]
+    fn a_warning_hides_an_unknown_layer_only_if_files_were_read() {
+        let subject = crate::explain::report::checkout();
+        let findings = vec![catalogue::NO_ADDRESS.found(subject.clone(), "it has no address")];
+        let layers =
+            [Layer::unknown(LayerName::Delivery, "1 of 2"), Layer { findings, ..Layer::yes(LayerName::Warming, "") }];
+        let live = row(subject, String::new(), &layers, true);
+        assert_eq!((live.state, live.why.as_str()), (State::Unknown, "1 of 2; warning: it has no address"));
+        assert_eq!(state_of(&layers, false).0, State::Warning);
     }
 }

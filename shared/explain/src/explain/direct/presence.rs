@@ -7,6 +7,7 @@ use envoy_types::pb::envoy::config::listener::v3::Listener;
 use gateway_xds::table::{ResourceType, Table};
 use prost::Message as _;
 
+use super::detached::{outdated_endpoints, unconfirmed};
 use crate::explain::facts::Facts;
 use crate::explain::facts::evidence::{AdminFacts, Known};
 use crate::explain::facts::provenance::{Pieces, Provenance};
@@ -66,6 +67,11 @@ pub(in crate::explain) fn layer(facts: &Facts<'_>, subject: &Subject, provenance
             }
             let otherwise = |name| format!("the controller generates other clusters for the rule than {name}");
             unknown = named_otherwise.map(otherwise).or(unknown);
+            if let (Some(detached), Ok(table)) = (&proxy.detached, facts.table(ir_key)) {
+                let outdated = outdated_endpoints(subject, table, pieces, detached);
+                findings.extend(outdated.map(|finding| finding.fact("proxy", &proxy.node)));
+                unknown = unknown.or_else(|| unconfirmed(facts, subject, table, detached));
+            }
         }
     }
     match (findings.first(), unknown) {

@@ -17,7 +17,7 @@ use super::translation::translated;
 use crate::explain::explain;
 use crate::explain::facts::Facts;
 use crate::explain::facts::evidence::{
-    AdminFacts, EndpointCount, FleetEvidence, Known, LiveEvidence, ProxyFacts, SnapshotFacts,
+    AdminFacts, Detached, EndpointCount, FleetEvidence, Known, LiveEvidence, ProxyFacts, SnapshotFacts,
 };
 use crate::explain::filter::Filter;
 use crate::explain::question::{Kind, Question};
@@ -35,6 +35,7 @@ struct Cluster {
     objects: Vec<(ObjectKind, Value)>,
     unread: Unread,
     admin: Option<AdminFacts>,
+    detached: Option<Detached>,
 }
 
 fn object(namespace: &str, name: &str, spec: Value) -> Value {
@@ -109,7 +110,12 @@ impl Cluster {
         for (ir_key, snapshot) in &outcome.snapshots {
             let admin = self.admin.clone().map(|it| under_our_names(it, "tcp-8080::0.0.0.0:8080\n", &snapshot.table));
             let admin = Some(admin.map_or_else(|| Known::unknown("no port-forward"), Known::Is));
-            let proxies = Known::Is(vec![ProxyFacts { connected: true, admin, ..ProxyFacts::default() }]);
+            let proxies = Known::Is(vec![ProxyFacts {
+                connected: true,
+                admin,
+                detached: self.detached.clone(),
+                ..ProxyFacts::default()
+            }]);
             let snapshot = Known::Is(SnapshotFacts { table: (*snapshot.table).clone(), held_back: None });
             fleets.insert(Arc::clone(ir_key), FleetEvidence { snapshot, proxies, infra: Known::unknown("not asked") });
         }
@@ -232,4 +238,16 @@ fn a_preview_breaks_nothing_with_what_was_not_read() {
     };
     assert_eq!(previewed(Cluster::new("cart")), (true, true));
     assert_eq!(previewed(Cluster::new("cart").without(ObjectKind::Service)), (false, false));
+}
+
+#[test]
+fn a_proxy_without_a_control_plane_is_outdated_if_its_endpoints_differ() {
+    let with = |address: &str| {
+        let endpoints = [(RULE.to_owned(), [address.to_owned()].into())].into();
+        let detached = Some(Detached { why: "the agent is stopped".to_owned(), endpoints });
+        Cluster { detached, ..Cluster::new("cart").stored(2, "True").proxy(&[RULE], 1) }
+    };
+    with("10.1.0.4:80").check(&[Yes; 5], &[]);
+    let report = with("10.1.0.9:80").check(&[Yes, Yes, Yes, No], &["EGX-4107"]);
+    assert!(report.layers[3].summary.ends_with("the agent is stopped"), "{report:#?}");
 }

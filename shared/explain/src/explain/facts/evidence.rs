@@ -64,7 +64,7 @@ pub struct RateLimitFacts {
 pub struct FleetEvidence {
     /// The snapshot that is being served.
     pub snapshot: Known<SnapshotFacts>,
-    /// The proxies that are, or lately were, connected.
+    /// The proxies that are connected, and those that get traffic without being connected.
     pub proxies: Known<Vec<ProxyFacts>>,
     /// The infrastructure that runs the proxies.
     pub infra: Known<InfraFacts>,
@@ -82,7 +82,7 @@ pub struct SnapshotFacts {
 /// One proxy. Agents exchange their proxies' state in this form.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ProxyFacts {
-    /// Its node id: the pod's name in a cluster.
+    /// Its node id: the pod's name in a cluster. Empty for a ready pod that is only known by count.
     pub node: String,
     /// The agent it is connected to: the name of its pod in a cluster, else empty.
     pub agent: String,
@@ -96,6 +96,12 @@ pub struct ProxyFacts {
     pub connected_at: u64,
     /// The ledger: one row for each resource type it subscribed to.
     pub deliveries: Vec<Delivery>,
+    /// The types of which an update is still in flight or incomplete; not reported by agents of earlier releases.
+    #[serde(default)]
+    pub unsettled: Vec<ResourceType>,
+    /// Set if the plugin queried it without an agent, and no control plane is known to update it.
+    #[serde(skip)]
+    pub detached: Option<Detached>,
     /// Data from its Envoy admin interface; `None` when it wasn't queried because equivalent proxies of its fleet were.
     #[serde(skip)]
     pub admin: Option<Known<AdminFacts>>,
@@ -107,6 +113,15 @@ impl ProxyFacts {
         let passages = self.deliveries.iter().flat_map(|row| &row.passages);
         passages.filter_map(|passage| passage.acked).max().unwrap_or_default()
     }
+}
+
+/// What a proxy was left with by its control plane.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Detached {
+    /// Why it gets no updates, such as `the agent doesn't respond`.
+    pub why: String,
+    /// The addresses of its endpoints, with ports, by cluster.
+    pub endpoints: BTreeMap<String, BTreeSet<String>>,
 }
 
 /// The xDS delivery state of one resource type at one proxy.

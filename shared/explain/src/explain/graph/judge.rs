@@ -40,16 +40,19 @@ impl<'f> StateResolver<'f> {
     /// The state of a part, as `status` would report it.
     pub(super) fn row(&self, part: &Part) -> Row {
         match part {
-            Part::Object(kind, key) if self.readable.has(*kind, key) => {
-                row(self.facts.subject_of(*kind, key), String::new(), &layers(self.facts, *kind, key))
-            }
+            Part::Object(kind, key) if self.readable.has(*kind, key) => row(
+                self.facts.subject_of(*kind, key),
+                String::new(),
+                &layers(self.facts, *kind, key),
+                self.facts.live.is_some(),
+            ),
             Part::Object(kind, key) => unread(&self.facts.subject_of(*kind, key)),
             Part::Listener(parent, name) => self.listener(parent, name),
             Part::Rule(id, place) => {
                 let subject = self.facts.subject(id.kind.kind(), &id.key);
                 let report = self.report(Kind::Route(id.kind), &id.key);
                 let layers = self.fragment(id).map(|route| rule::layers(self.facts, route, &report.layers, *place));
-                row(subject, String::new(), &layers.unwrap_or_default())
+                row(subject, String::new(), &layers.unwrap_or_default(), self.facts.live.is_some())
             }
             Part::Backend(Backend { kind, key, port: _ }) => {
                 let known = self.backends.borrow().get(part).cloned();
@@ -98,7 +101,7 @@ impl<'f> StateResolver<'f> {
             let Reference { kind, key, port, .. } = reference;
             let backend = Part::Backend(Backend { kind: kind.clone(), key: key.clone(), port: *port });
             let layers = rule::of_backend(self.facts, fragment, &report.layers, reference);
-            let said = row(self.facts.subject(kind, key), String::new(), &layers);
+            let said = row(self.facts.subject(kind, key), String::new(), &layers, self.facts.live.is_some());
             let mut known = self.backends.borrow_mut();
             let worst = known.entry(backend.clone()).or_insert_with(|| said.clone());
             if said.state < worst.state {
@@ -138,10 +141,12 @@ impl<'f> StateResolver<'f> {
             _ if !self.readable.has(kind, &parent.key) || self.facts.unread(kind.row(), &parent.key).is_some() => {
                 unread(&subject)
             }
-            Some((gateway, found)) => row(subject, String::new(), &listener::layers(self.facts, gateway, found)),
+            Some((gateway, found)) => {
+                row(subject, String::new(), &listener::layers(self.facts, gateway, found), self.facts.live.is_some())
+            }
             None => {
                 let words = format!("there is no listener {name}");
-                row(subject, String::new(), &[Layer::no(LayerName::Attachment, words, Vec::new())])
+                row(subject, String::new(), &[Layer::no(LayerName::Attachment, words, Vec::new())], true)
             }
         }
     }
@@ -161,7 +166,7 @@ impl<'f> StateResolver<'f> {
 /// The row for an object that the caller may not read and that is only known from references to it.
 fn unread(subject: &Subject) -> Row {
     let layer = Layer::unknown(LayerName::Attachment, &format!("you may not read {subject}"));
-    row(subject.clone(), String::new(), &[layer])
+    row(subject.clone(), String::new(), &[layer], false)
 }
 
 /// The row for a group of collapsed parts, with the worst of their states.

@@ -1,5 +1,7 @@
 //! Layer 4: whether the proxies ACKed their configuration, and Envoy's error if they didn't.
 
+use std::collections::BTreeSet;
+
 use gateway_xds::plain_name;
 use gateway_xds::table::{ResourceType, Table};
 
@@ -14,31 +16,46 @@ use crate::explain::report::{Finding, Layer, LayerName, Severity, Subject};
 use crate::explain::words::{self, age};
 
 /// The types whose acknowledgement matters here.
-const TYPES: [ResourceType; 4] =
-    [ResourceType::Cluster, ResourceType::Endpoints, ResourceType::Listener, ResourceType::Route];
+const TYPES: [ResourceType; 5] =
+    [ResourceType::Cluster, ResourceType::Endpoints, ResourceType::Listener, ResourceType::Route, ResourceType::Secret];
 
-/// The delivery layer for the resources generated from `subject`.
+/// A NACK that affects the object.
+struct Nack<'p> {
+    node: &'p str,
+    kind: ResourceType,
+    finding: Finding,
+}
+
+/// The delivery layer for the resources generated from `subject`. It passes only if every proxy that gets traffic has
+/// the latest snapshot.
 pub(in crate::explain) fn layer(facts: &Facts<'_>, subject: &Subject, provenance: &Provenance) -> Layer {
     if facts.reading().is_some() {
         return presence::layer(facts, subject, provenance);
     }
-    let mut findings = Vec::new();
-    let mut summaries = Vec::new();
-    let mut waiting = Vec::new();
+    let (mut findings, mut nacks, mut summaries, mut waiting) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    let mut all = 0;
     for (ir_key, pieces) in provenance {
         let (proxies, table) = match (proxies(facts, ir_key), facts.table(ir_key)) {
             (Ok(proxies), Ok(table)) => (proxies, table),
             (Err(reason), _) | (_, Err(reason)) => return Layer::unknown(LayerName::Delivery, &reason),
         };
-        let connected: Vec<&ProxyFacts> = proxies.iter().filter(|proxy| proxy.connected).collect();
+        let (connected, absent): (Vec<&ProxyFacts>, Vec<_>) = proxies.iter().partition(|proxy| proxy.connected);
         if connected.is_empty() {
             findings.push(no_proxy(facts, ir_key, subject));
             continue;
         }
+        if !absent.is_empty() {
+            let finding = not_connected(facts, subject, connected.len(), &absent);
+            waiting.push(finding.cause.clone());
+            findings.push(finding);
+        }
         let rejections = rejections(facts, ir_key, pieces, &connected, subject);
-        let late: Vec<&&ProxyFacts> = connected.iter().filter(|proxy| !took_all(proxy, table)).collect();
         // After a NACK there is no ACK to wait for.
-        if rejections.is_empty() && !late.is_empty() {
+        let is_late = |proxy: &&&ProxyFacts| {
+            rejections.iter().all(|nack| nack.node != proxy.node) && !took_all(proxy, table, pieces)
+        };
+        let late: Vec<&&ProxyFacts> = connected.iter().filter(is_late).collect();
+        if !late.is_empty() {
             let held = late.iter().flat_map(|proxy| &proxy.deliveries).find_map(|row| held(row, pieces));
             waiting.push(held.unwrap_or_else(|| {
                 let (latest, all) = (connected.len() - late.len(), words::proxies(connected.len()));
@@ -48,28 +65,56 @@ pub(in crate::explain) fn layer(facts: &Facts<'_>, subject: &Subject, provenance
                 )
             }));
         }
+        waiting.extend(unpublished(facts, ir_key));
+        waiting.extend(connected.iter().find_map(|proxy| still_replacing(proxy, pieces)));
         summaries.push(format!("{} acknowledged it", words::proxies(connected.len())));
-        findings.extend(rejections);
+        all += connected.len();
+        nacks.extend(rejections);
     }
+    findings.extend(nacks.iter().map(|nack| nack.finding.clone()));
     findings.sort_by_key(|finding| finding.severity);
-    let worst = findings.first().filter(|finding| finding.severity == Severity::Error);
-    if let Some(worst) = worst {
-        let summary = summary_of(worst, &findings, facts, provenance);
-        return Layer::no(LayerName::Delivery, summary, findings);
-    }
-    let mut layer = match (findings.first(), waiting.first()) {
-        (Some(worst), _) => {
-            let summary = summary_of(worst, &findings, facts, provenance);
+    let layer = match (findings.first(), waiting.first()) {
+        (Some(worst), _) if worst.severity == Severity::Error => {
+            Layer::no(LayerName::Delivery, summary_of(worst, &nacks, all), Vec::new())
+        }
+        (_, Some(reason)) => Layer::unknown(LayerName::Delivery, reason),
+        (Some(worst), None) => {
+            let summary = summary_of(worst, &nacks, all);
             Layer::yes(LayerName::Delivery, format!("{summary}; the previous configuration is still served"))
         }
-        (None, Some(reason)) => Layer::unknown(LayerName::Delivery, reason),
         (None, None) if summaries.is_empty() => {
             Layer::unknown(LayerName::Delivery, "there is no configuration to deliver")
         }
         (None, None) => Layer::yes(LayerName::Delivery, summaries.join("; ")),
     };
-    layer.findings = findings;
-    layer
+    Layer { findings, ..layer }
+}
+
+/// The finding that the `absent` proxies get traffic, and aren't connected.
+fn not_connected(facts: &Facts<'_>, subject: &Subject, connected: usize, absent: &[&ProxyFacts]) -> Finding {
+    let (all, is) = (connected + absent.len(), if connected == 1 { "is" } else { "are" });
+    let cause = format!("only {connected} of {all} proxies {is} connected to an agent replica that responds");
+    let mut finding = catalogue::PROXY_NOT_CONNECTED.found(subject.clone(), cause);
+    for proxy in absent.iter().filter(|proxy| !proxy.node.is_empty()) {
+        finding =
+            finding.fact("proxy", format!("{} is ready, and serves the configuration that it had last", proxy.node));
+    }
+    let gaps = facts.live.into_iter().flat_map(|live| &live.request_gaps);
+    gaps.fold(finding, |finding, gap| finding.fact("agent", gap)).fix(catalogue::PROXY_NOT_CONNECTED.fix)
+}
+
+/// Why the proxies of a fleet aren't sent the last translation yet.
+fn unpublished(facts: &Facts<'_>, ir_key: &str) -> Option<String> {
+    let question = facts.outcome.snapshots.get(ir_key)?.open.first()?;
+    Some(format!("extension server {} hasn't responded yet for {}", question.server, question.about))
+}
+
+/// Why a proxy still uses the previous version of one of `pieces`, although it ACKed the new one.
+fn still_replacing(proxy: &ProxyFacts, pieces: &Pieces) -> Option<String> {
+    let Some(Known::Is(admin)) = &proxy.admin else { return None };
+    let mut listeners = pieces.listeners.intersection(&admin.warming_listeners);
+    let name = listeners.find(|name| admin.active_listeners.contains(name))?;
+    Some(format!("{} still uses the previous version of listener {name}, while the new one is warming", proxy.node))
 }
 
 /// The finding that no proxy of the fleet is connected, with the infrastructure's error if there is one.
@@ -89,26 +134,13 @@ fn held(row: &Delivery, pieces: &Pieces) -> Option<String> {
     Some(format!("the {} {} is pending: {because}", row.kind.label(), plain_name(name)))
 }
 
-/// One line for a layer whose worst finding is `worst`.
-fn summary_of(worst: &Finding, findings: &[Finding], facts: &Facts<'_>, provenance: &Provenance) -> String {
-    if worst.code != catalogue::REJECTED.code() {
-        return worst.cause.clone();
-    }
-    let kind = worst.evidence.iter().find(|fact| fact.label == "rejected").map_or("a resource", |fact| &fact.text);
-    let refusing: std::collections::BTreeSet<&str> = findings
-        .iter()
-        .filter(|finding| finding.severity == worst.severity)
-        .flat_map(|finding| &finding.evidence)
-        .filter(|fact| fact.label == "proxy")
-        .map(|fact| fact.text.split(',').next().unwrap_or_default())
-        .collect();
-    let all: usize = provenance
-        .keys()
-        .filter_map(|key| proxies(facts, key).ok())
-        .map(|proxies| proxies.iter().filter(|proxy| proxy.connected).count())
-        .sum();
-    let proxies = if all == 1 { "proxy" } else { "proxies" };
-    format!("{} of {all} {proxies} rejected {kind}", refusing.len())
+/// One line for a layer whose worst finding is `worst`, with `all` proxies connected.
+fn summary_of(worst: &Finding, nacks: &[Nack<'_>], all: usize) -> String {
+    let first = nacks.iter().find(|nack| nack.finding == *worst && worst.code == catalogue::REJECTED.code());
+    let Some(Nack { kind, .. }) = first else { return worst.cause.clone() };
+    let alike = nacks.iter().filter(|nack| nack.finding.severity == worst.severity);
+    let refusing: BTreeSet<&str> = alike.map(|nack| nack.node).collect();
+    format!("{} of {} rejected the {}", refusing.len(), words::proxies(all), kind.label())
 }
 
 /// The proxies of one fleet, or why they aren't known.
@@ -120,22 +152,43 @@ pub(in crate::explain) fn proxies<'a>(facts: &Facts<'a>, ir_key: &str) -> Result
 }
 
 /// Whether a proxy acknowledged the current version of every type that has resources.
-fn took_all(proxy: &ProxyFacts, table: &Table) -> bool {
+fn took_all(proxy: &ProxyFacts, table: &Table, pieces: &Pieces) -> bool {
+    // A NACK keeps updates incomplete until its cause is corrected, which may be another object.
+    let is_rejecting = proxy.deliveries.iter().any(|row| row.rejected.is_some());
     TYPES.into_iter().filter(|kind| !table.of(*kind).is_empty()).all(|kind| {
-        let current = table.of(kind).version_info();
-        proxy.deliveries.iter().any(|row| row.kind == kind && row.acked.as_ref() == Some(&current))
+        match proxy.deliveries.iter().find(|row| row.kind == kind) {
+            // A proxy requests only the secrets that it uses, and each is applied by itself.
+            None => kind == ResourceType::Secret,
+            Some(row) if kind == ResourceType::Secret && row.rejected.is_some() => true,
+            Some(row) => {
+                row.acked == Some(table.of(kind).version_info())
+                    && held(row, pieces).is_none()
+                    && (is_rejecting || !proxy.unsettled.contains(&kind))
+            }
+        }
     })
+}
+
+/// Whether the secret `name` is made from `subject`, or is used by a listener or cluster among `pieces`.
+fn uses_secret(table: &Table, pieces: &Pieces, subject: &Subject, name: &str) -> bool {
+    let users = pieces.resources().filter(|(kind, _)| *kind != ResourceType::Route);
+    let mut users = users.filter_map(|(kind, user)| table.of(kind).get(user));
+    name == subject.key() || users.any(|user| user.body.windows(name.len().max(1)).any(|part| part == name.as_bytes()))
 }
 
 /// A finding for each NACK that affects `pieces`. It is an error if the object caused it, so that its last edit isn't
 /// used, or if nothing is served; a warning if the object is still served as before.
-fn rejections(
+fn rejections<'p>(
     facts: &Facts<'_>,
     ir_key: &str,
     pieces: &Pieces,
-    proxies: &[&ProxyFacts],
+    proxies: &[&'p ProxyFacts],
     subject: &Subject,
-) -> Vec<Finding> {
+) -> Vec<Nack<'p>> {
+    let is_ours = |kind: ResourceType, name: &str| match kind {
+        ResourceType::Secret => facts.table(ir_key).is_ok_and(|table| uses_secret(table, pieces, subject, name)),
+        _ => pieces.holds(kind, name),
+    };
     let mut findings = Vec::new();
     for proxy in proxies {
         for row in &proxy.deliveries {
@@ -145,14 +198,15 @@ fn rejections(
             let told = |error: &str| {
                 let rest =
                     if keeps { "it keeps its previous configuration" } else { "it has no previous configuration" };
-                let proxy = format!("{}, {} ago; {rest}", proxy.node, age(rejection.seconds_ago));
-                rejected_finding(facts, ir_key, *kind, (&proxy, keeps), error, subject)
+                let words = format!("{}, {} ago; {rest}", proxy.node, age(rejection.seconds_ago));
+                let finding = rejected_finding(facts, ir_key, *kind, (&words, keeps), error, subject);
+                Nack { node: &proxy.node, kind: *kind, finding }
             };
-            let ours = rejection.resources.iter().filter(|resource| pieces.holds(*kind, &resource.name));
+            let ours = rejection.resources.iter().filter(|resource| is_ours(*kind, &resource.name));
             findings.extend(ours.map(|resource| told(&words_on(&resource.name, &resource.error))));
             if rejection.resources.is_empty() {
                 let named = named_in(facts, ir_key, *kind, &rejection.error);
-                if named.is_empty() || named.iter().any(|name| pieces.holds(*kind, name)) {
+                if named.is_empty() || named.iter().any(|name| is_ours(*kind, name)) {
                     findings.push(told(&rejection.error));
                 }
             }
@@ -244,14 +298,21 @@ mod tests {
     use gateway_xds::table::Resource;
 
     use super::*;
-    use crate::explain::facts::evidence::{FleetEvidence, LiveEvidence, RejectedResource, Rejection, SnapshotFacts};
+    use crate::explain::facts::evidence::{
+        AdminFacts, FleetEvidence, LiveEvidence, RejectedResource, Rejection, SnapshotFacts,
+    };
     use crate::explain::facts::sources::Sources;
     use crate::explain::report::{Verdict, checkout as subject};
     use crate::pipeline::Outcome;
 
     fn pieces() -> Pieces {
         let names = |name: &str| [name.to_owned()].into_iter().collect();
-        Pieces { route_configurations: names("infra/edge/http"), clusters: names("cart"), ..Pieces::default() }
+        Pieces {
+            route_configurations: names("infra/edge/http"),
+            clusters: names("cart"),
+            listeners: names("tcp-80"),
+            ..Pieces::default()
+        }
     }
 
     fn table() -> Table {
@@ -259,6 +320,8 @@ mod tests {
         table.of_mut(ResourceType::Route).insert(Arc::new(Resource::new("infra/edge/http", &b"r"[..])));
         table.of_mut(ResourceType::Cluster).insert(Arc::new(Resource::new("cart", &b"c"[..])));
         table.of_mut(ResourceType::Cluster).insert(Arc::new(Resource::new("other", &b"o"[..])));
+        table.of_mut(ResourceType::Listener).insert(Arc::new(Resource::new("tcp-80", &b"uses infra/tls"[..])));
+        table.of_mut(ResourceType::Secret).insert(Arc::new(Resource::new("infra/tls", &b"s"[..])));
         table
     }
 
@@ -278,7 +341,8 @@ mod tests {
             held: Vec::new(),
             passages: Vec::new(),
         };
-        let deliveries = vec![row(ResourceType::Cluster), row(ResourceType::Route)];
+        let deliveries =
+            [ResourceType::Cluster, ResourceType::Route, ResourceType::Secret, ResourceType::Listener].map(row).into();
         ProxyFacts { node: node.to_owned(), connected: true, deliveries, ..ProxyFacts::default() }
     }
 
@@ -341,6 +405,46 @@ mod tests {
         let layer = ask(Known::unknown("the ledger is empty after a restart"));
         assert_eq!(layer.verdict, Verdict::Unknown);
         assert_eq!(layer.summary, "unknown, because the ledger is empty after a restart");
+    }
+
+    #[test]
+    fn a_ready_proxy_that_is_not_connected_makes_delivery_unknown() {
+        let absent = ProxyFacts { node: "b".to_owned(), ..ProxyFacts::default() };
+        let nack = Some((ResourceType::Route, "infra/edge/http", "missing closing ): a("));
+        for connected in [proxy("a", None), proxy("a", nack)] {
+            let layer = ask(Known::Is(vec![connected, absent.clone()]));
+            assert!(layer.verdict == Verdict::Unknown && layer.summary.contains("1 of 2"), "{layer:?}");
+            assert_eq!(layer.findings[0].code, "EGX-4106");
+            assert!(layer.findings[0].evidence[0].text.starts_with("b is ready"), "{layer:?}");
+        }
+    }
+
+    #[test]
+    fn an_ack_of_the_current_version_is_not_enough_while_an_update_is_incomplete() {
+        let in_flight = ProxyFacts { unsettled: vec![ResourceType::Route], ..proxy("a", None) };
+        let mut held = proxy("a", None);
+        held.deliveries[1].held.push(Held { name: "infra/edge/http".to_owned(), because: "it waits".to_owned() });
+        let admin = AdminFacts {
+            active_listeners: vec!["tcp-80".to_owned()],
+            warming_listeners: ["tcp-80".to_owned()].into(),
+            ..AdminFacts::default()
+        };
+        let warming = ProxyFacts { admin: Some(Known::Is(admin)), ..proxy("a", None) };
+        for (late, why) in [(in_flight, "only 1 of 2"), (held, "it waits"), (warming, "previous version of listener")] {
+            let layer = ask(Known::Is(vec![late, proxy("b", None)]));
+            assert!(layer.verdict == Verdict::Unknown && layer.summary.contains(why), "{layer:?}");
+        }
+    }
+
+    #[test]
+    fn a_secret_is_delivered_when_its_latest_version_is_acknowledged() {
+        let mut late = proxy("a", None);
+        late.deliveries[2].acked = Some("older".to_owned());
+        assert_eq!(ask(Known::Is(vec![late])).verdict, Verdict::Unknown);
+        let rejecting = |name| ask(Known::Is(vec![proxy("a", Some((ResourceType::Secret, name, "bad key")))]));
+        assert!(rejecting("infra/tls").has_warning());
+        let of_another = rejecting("infra/other");
+        assert!(of_another.verdict == Verdict::Yes && !of_another.has_warning(), "{of_another:?}");
     }
 
     #[test]

@@ -1,22 +1,28 @@
 //! Queries proxies in a cluster. Their admin interface listens on the pod's loopback, so it is reached by port-forward.
 
+mod ready;
+
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use gateway_shared::explain::facts::concern::Clusters;
-use gateway_shared::explain::facts::evidence::{AdminFacts, InfraFacts, Known};
+use gateway_shared::explain::facts::evidence::{AdminFacts, InfraFacts, Known, ProxyFacts};
+use gateway_shared::inspect::admin::clusters::Statuses;
+use gateway_shared::inspect::admin::config_dump::{self, Dump, LISTENERS};
 use gateway_shared::names::fleet_object;
 use gateway_shared::pipeline::Outcome;
 use gateway_shared::status::live::{LiveAddress, LiveFleet, LiveFleets, LiveService, LiveWorkload};
+use gateway_shared::xds::table::ResourceType;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::LogParams;
 use kube::{Api, Client};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Semaphore, watch};
 
-use super::admin::{BY_NAME, Forwarding};
+pub(super) use self::ready::{ReadyPods, not_connected};
+use super::admin::{Admin, BY_NAME, Forwarding};
 use super::endpoints::Memory;
 use super::envoy::{self, AT_ONCE, Question};
 
@@ -29,7 +35,10 @@ const ANSWER_LIMIT: Duration = Duration::from_secs(4);
 /// How long a proxy's response is cached. Queries often come in quick succession.
 const REMEMBERED: Duration = Duration::from_secs(2);
 
-/// The maximum number of proxies queried per fleet. They are alike, and each costs the API server a connection.
+/// How long it is remembered that no listener of a proxy is warming. Only another update of its listeners changes that.
+const WARM_REMEMBERED: Duration = Duration::from_mins(10);
+
+/// The maximum number of proxies queried in full per fleet. They are alike, and each costs the API server a connection.
 const PROXIES_OF_A_FLEET: usize = 8;
 
 /// The maximum number of proxies queried for all their clusters, which takes 2 kB per cluster.
@@ -40,8 +49,11 @@ const ENVOY: &str = "envoy";
 const LAST_SECONDS: i64 = 60;
 const LAST_LINES: i64 = 5_000;
 
-/// Cached responses by pod, with their time and the clusters they cover.
-type Remembered = HashMap<PodName, (Instant, Clusters, Known<AdminFacts>)>;
+/// Cached responses by pod, with their time, the proxy's last ACK before them, and the clusters they cover.
+type Remembered = HashMap<PodName, (Instant, u64, Clusters, Known<AdminFacts>)>;
+
+/// The pods that had no warming listener, each with the time of that query and the last ACK of listeners before it.
+type Warm = HashMap<PodName, (Instant, u64)>;
 
 /// Access to the proxy pods in a cluster.
 #[derive(Clone)]
@@ -51,6 +63,7 @@ pub struct Pods {
     /// The namespace of all proxies; `None` where each is in that of its Gateway.
     namespace: Option<String>,
     remembered: Arc<Mutex<Remembered>>,
+    warm: Arc<Mutex<Warm>>,
     /// The proxies' previous endpoint counters.
     memory: Arc<Mutex<Memory>>,
     room: Arc<Semaphore>,
@@ -69,7 +82,7 @@ impl Pods {
     /// Reaches pods through the API server of `client`.
     pub fn new(client: Client, live: watch::Receiver<Option<Arc<LiveFleets>>>, namespace: Option<String>) -> Self {
         let room = Arc::new(Semaphore::new(AT_ONCE));
-        Self { client, live, namespace, remembered: Arc::default(), memory: Arc::default(), room }
+        Self { client, live, namespace, remembered: Arc::default(), warm: Arc::default(), memory: Arc::default(), room }
     }
 
     /// The state of a fleet's workload and Service.
@@ -100,13 +113,17 @@ impl Pods {
         infra
     }
 
-    /// Queries proxies among `nodes` of the fleet `key`, and returns the results by node id, without the proxies that
-    /// weren't queried. Each node comes with the time of its last ACK; cached results older than that are not used.
-    pub(super) async fn ask<'a>(
+    /// The ready pods of the fleets `keys`, which are those that their Services send clients to.
+    pub(super) async fn ready<'k>(&self, outcome: &Outcome, keys: impl Iterator<Item = &'k Arc<str>>) -> ReadyPods {
+        ready::list(&self.client, keys.filter_map(|key| self.namespace_of(outcome, key)).collect()).await
+    }
+
+    /// Queries the first of `proxies`, and any other that has a warming listener. Returns the results by node id.
+    pub(super) async fn ask(
         &self,
         outcome: &Outcome,
         key: &str,
-        nodes: impl Iterator<Item = (&'a str, u64)>,
+        proxies: &[ProxyFacts],
         question: &Question,
     ) -> BTreeMap<String, Known<AdminFacts>> {
         let Question { clusters, routes: _ } = question;
@@ -117,14 +134,44 @@ impl Pods {
         let mut tasks = tokio::task::JoinSet::new();
         let mut answers = BTreeMap::new();
         let few = matches!(clusters, Clusters::Named(names) if names.len() <= BY_NAME);
-        for (node, changed) in nodes.take(if few { PROXIES_OF_A_FLEET } else { PROXIES_ASKED_FOR_ALL }) {
-            let (pods, pod, question) = (self.clone(), (namespace.clone(), node.to_owned()), question.clone());
-            tasks.spawn(async move { (pod.1.clone(), pods.one(pod, question, changed).await) });
+        let sampled = if few { PROXIES_OF_A_FLEET } else { PROXIES_ASKED_FOR_ALL };
+        for (index, proxy) in proxies.iter().enumerate() {
+            let (pods, pod, question) = (self.clone(), (namespace.clone(), proxy.node.clone()), question.clone());
+            let (changed, listeners_changed) = (proxy.last_acknowledged(), listeners_acknowledged(proxy));
+            tasks.spawn(async move {
+                let is_alike = if index < sampled { Ok(false) } else { pods.is_warm(&pod, listeners_changed).await };
+                match is_alike {
+                    Ok(true) => None,
+                    Ok(false) => Some((pod.1.clone(), pods.one(pod, question, changed).await)),
+                    Err(why) => Some((pod.1, Known::Unknown(why))),
+                }
+            });
         }
         while let Some(answer) = tasks.join_next().await {
-            answers.extend(answer);
+            answers.extend(answer.into_iter().flatten());
         }
         answers
+    }
+
+    /// Whether no listener of a proxy is warming. Envoy ACKs a listener before it uses it, so the ledger doesn't say.
+    async fn is_warm(&self, pod: &PodName, changed: u64) -> Result<bool, String> {
+        let warm = || self.warm.lock().unwrap_or_else(PoisonError::into_inner);
+        if warm().get(pod).is_some_and(|(_, before)| *before == changed) {
+            return Ok(true);
+        }
+        let asked = async {
+            let _room = self.room.acquire().await;
+            let (stream, forwarding) = self.open(pod, ADMIN_PORT).await?;
+            Admin::open(stream, Some(forwarding)).await?.json::<Dump>(LISTENERS).await
+        };
+        let listeners = in_time(asked).await?;
+        let is_warm = config_dump::facts(listeners, Dump::default(), &Statuses::default()).warming_listeners.is_empty();
+        if is_warm {
+            let mut warm = warm();
+            warm.retain(|_, (at, _)| at.elapsed() < WARM_REMEMBERED);
+            warm.insert(pod.clone(), (Instant::now(), changed));
+        }
+        Ok(is_warm)
     }
 
     /// The namespace of a fleet's proxies.
@@ -141,22 +188,18 @@ impl Pods {
             return facts;
         }
         let Ok(_room) = self.room.acquire().await else { return Known::unknown("the agent is stopping") };
-        let asked = tokio::time::timeout(ANSWER_LIMIT, self.forwarded(&pod, &question)).await;
-        let facts = match asked {
-            Ok(Ok(facts)) => Known::Is(facts),
-            Ok(Err(why)) => Known::unknown(format!("can't query Envoy: {why}")),
-            Err(_) => Known::unknown(format!("Envoy did not respond within {} s", ANSWER_LIMIT.as_secs())),
-        };
+        let facts = in_time(self.forwarded(&pod, &question)).await.map_or_else(Known::Unknown, Known::Is);
         let mut remembered = self.remembered.lock().unwrap_or_else(PoisonError::into_inner);
-        remembered.retain(|_, (at, _, _)| at.elapsed() < REMEMBERED);
-        remembered.insert(pod, (Instant::now(), question.clusters, facts.clone()));
+        remembered.retain(|_, (at, ..)| at.elapsed() < REMEMBERED);
+        remembered.insert(pod, (Instant::now(), changed, question.clusters, facts.clone()));
         facts
     }
 
+    /// The cached response of a proxy, unless it has ACKed an update since.
     fn remembered(&self, pod: &PodName, clusters: &Clusters, changed: u64) -> Option<Known<AdminFacts>> {
         let remembered = self.remembered.lock().unwrap_or_else(PoisonError::into_inner);
-        let (at, about, facts) = remembered.get(pod)?;
-        let is_of_now = !matches!(facts, Known::Is(facts) if facts.asked_at < changed);
+        let (at, before, about, facts) = remembered.get(pod)?;
+        let is_of_now = *before == changed || matches!(facts, Known::Unknown(_));
         (is_of_now && at.elapsed() < REMEMBERED && about.cover(clusters)).then(|| facts.clone())
     }
 
@@ -188,6 +231,20 @@ impl Pods {
         };
         pods.logs(name, &wanted).await.map_err(|error| error.to_string())
     }
+}
+
+/// The result of a query to Envoy, or why there is none.
+async fn in_time<T>(asked: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+    match tokio::time::timeout(ANSWER_LIMIT, asked).await {
+        Ok(answer) => answer.map_err(|why| format!("can't query Envoy: {why}")),
+        Err(_) => Err(format!("Envoy did not respond within {} s", ANSWER_LIMIT.as_secs())),
+    }
+}
+
+/// When `proxy` last ACKed listeners, in milliseconds since 1970.
+fn listeners_acknowledged(proxy: &ProxyFacts) -> u64 {
+    let rows = proxy.deliveries.iter().filter(|row| row.kind == ResourceType::Listener);
+    rows.flat_map(|row| &row.passages).filter_map(|passage| passage.acked).max().unwrap_or_default()
 }
 
 /// The state of a fleet, from its live Kubernetes objects.

@@ -1,0 +1,47 @@
+//! Lets a query request a scan of the files, and wait for its result.
+
+use std::sync::Arc;
+
+use tokio::sync::watch::{Receiver, Sender};
+
+use crate::provider::Loaded;
+
+/// The objects that a scan found, or why they may change without another edit.
+pub(super) type Scanned = Result<Arc<Loaded>, String>;
+
+/// The requests for scans, and the last result. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub struct Scans {
+    /// The number of requests so far.
+    requested: Sender<u64>,
+    /// The result of the last requested scan, with the number of requests before it began.
+    finished: Sender<Option<(u64, Scanned)>>,
+}
+
+impl Scans {
+    /// The objects of a scan that begins after this call.
+    ///
+    /// # Errors
+    /// When a file is being written, or objects that have left the files are still served.
+    pub async fn now(&self) -> Result<Arc<Loaded>, String> {
+        let mut ours = 0;
+        self.requested.send_modify(|count| {
+            *count = count.saturating_add(1);
+            ours = *count;
+        });
+        let mut finished = self.finished.subscribe();
+        let found = finished.wait_for(|last| last.as_ref().is_some_and(|(count, _)| *count >= ours)).await;
+        let found = found.ok().and_then(|last| last.clone());
+        found.map_or_else(|| Err("the agent is stopping".to_owned()), |(_, scanned)| scanned)
+    }
+
+    /// A watch of the number of requests.
+    pub(super) fn requests(&self) -> Receiver<u64> {
+        self.requested.subscribe()
+    }
+
+    /// Answers the first `count` requests.
+    pub(super) fn finish(&self, count: u64, scanned: Scanned) {
+        self.finished.send_replace(Some((count, scanned)));
+    }
+}
