@@ -8,7 +8,7 @@ SCORE := $(PYTHON) $(CORPUS)/score --bin $(TARGET)/debug/kubectl-gateway --known
 TOOLS := cargo run --quiet --locked --bin gateway-tools --
 
 .DEFAULT_GOAL := help
-.PHONY: help demo build size image release test crds fuzz mistakes test-cluster test-ipv6 test-krew conformance lint bench score values envoy-accepts
+.PHONY: help demo build size image release test crds fuzz mistakes verdicts test-cluster test-ipv6 test-krew conformance lint bench score values envoy-accepts
 
 help: ## List the targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 17
@@ -56,6 +56,10 @@ crds: ## Check that the CRD files match the Rust types; BLESS=1 regenerates them
 mistakes: ## Check that explain diagnoses common mistakes and that its fixes work ([MISTAKE=port])
 	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" \
 	cargo test --quiet --locked --workspace --test e2e -- --nocapture every_mistake
+
+verdicts: ## Compare the traffic verdict with what real clients get, for generated seeds or known cases ([SEEDS=500] [FIRST_SEED=1] or [CASE=tls])
+	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" SEEDS=$(or $(SEEDS),500) FIRST_SEED=$(FIRST_SEED) CASE=$(CASE) \
+	cargo test --quiet --locked --workspace --test e2e -- --nocapture verdicts::$(if $(CASE),cases,generated)
 
 values: ## Compare our validation of unusual values with Envoy's ([VALUES="--count 2000 --seed 1 --only formats"])
 	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TOOLS) values $(VALUES)

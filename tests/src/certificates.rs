@@ -46,6 +46,19 @@ impl Authority {
         Self { issuer: CertifiedIssuer::self_signed(params, key).expect("an authority signs itself") }
     }
 
+    /// An intermediate CA that this one signs.
+    ///
+    /// # Panics
+    /// When no key can be made.
+    #[must_use]
+    pub fn intermediate(&self) -> Self {
+        let mut params = CertificateParams::new(Vec::new()).expect("no names are good names");
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.distinguished_name.push(DnType::CommonName, "the intermediate CA of a test");
+        let key = KeyPair::generate().expect("a key can be made");
+        Self { issuer: CertifiedIssuer::signed_by(params, key, &self.issuer).expect("the authority signs") }
+    }
+
     /// A certificate for `host`.
     ///
     /// # Panics

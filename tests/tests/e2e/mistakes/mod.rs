@@ -4,7 +4,7 @@
 
 #![expect(clippy::expect_used, reason = "a test may fail")]
 
-mod answer;
+pub(crate) mod answer;
 mod live;
 mod offline;
 
@@ -39,6 +39,18 @@ const WITHOUT_A_MISTAKE: &[(&str, &str)] = &[
     ("EGX-5104", "a proxy that lost what it acknowledged"),
     ("EGX-5106", "a rate limit service that doesn't run"),
     ("EGX-5107", "a rate limit service that isn't connected"),
+    ("EGX-4106", "a proxy that has lost its agent"),
+    ("EGX-4107", "only without an agent"),
+    ("EGX-5121", "the cases in `verdicts` cover it"),
+    ("EGX-5122", "the cases in `verdicts` cover it"),
+    ("EGX-5123", "the cases in `verdicts` cover it"),
+    ("EGX-5124", "the cases in `verdicts` cover it"),
+    ("EGX-5125", "the cases in `verdicts` cover it"),
+    ("EGX-5126", "the cases in `verdicts` cover it"),
+    ("EGX-5127", "the cases in `verdicts` cover it"),
+    ("EGX-5128", "the cases in `verdicts` cover it"),
+    ("EGX-5130", "the cases in `verdicts` cover it"),
+    ("EGX-5129", "only `trace --live` reports it"),
     ("EGX-6101", "proxies that don't start"),
     ("EGX-6102", "a load balancer that doesn't come"),
 ];
