@@ -27,6 +27,7 @@ mod monitoring;
 mod namespace_mode;
 mod night;
 mod outage;
+mod replicas;
 mod security;
 mod served;
 mod suite;
@@ -65,6 +66,8 @@ const TESTS: &[Test] = &[
     Test::new("extension_server", |cluster| Box::pin(extension_server::kinds_of_its_own_change_traffic(cluster))),
     Test::new("malformed", |cluster| Box::pin(malformed::one_of_each_kind_stops_nobody(cluster))),
     Test::new("certificates", |cluster| Box::pin(certificates::rotation_under_load(cluster))),
+    Test::new("every_proxy", |cluster| Box::pin(replicas::delivery::wait_ends_when_every_proxy_has_it(cluster))),
+    Test::new("all_requests", |cluster| Box::pin(replicas::requests::failures_at_any_proxy_are_shown(cluster))),
     Test::new("agent_killed", |cluster| Box::pin(outage::the_agent_killed_twenty_times(cluster))),
     Test::new("leader_killed", |cluster| Box::pin(outage::the_leader_of_two_killed(cluster))),
     Test::new("api_server_stopped", |cluster| Box::pin(outage::the_api_server_stopped(cluster))),

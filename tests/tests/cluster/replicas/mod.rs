@@ -1,0 +1,104 @@
+//! Two agent replicas and two proxies. A query reaches either replica, and must get the answer for both proxies.
+
+pub(crate) mod delivery;
+pub(crate) mod requests;
+
+use std::net::SocketAddr;
+
+use anyhow::ensure;
+
+use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, PATIENCE, class, eventually};
+use crate::kubectl::Said;
+
+/// A namespace with the Gateway `edge`.
+struct Scene<'c> {
+    cluster: &'c Cluster,
+    namespace: &'static str,
+    /// Port 80 of the Gateway.
+    address: SocketAddr,
+}
+
+impl Scene<'_> {
+    /// Runs `test` with two replicas, two proxies for these `listeners`, and the `objects`.
+    async fn run(
+        cluster: &Cluster,
+        namespace: &'static str,
+        (listeners, objects): (&str, &str),
+        test: impl AsyncFnOnce(&Scene<'_>) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        let tested = async {
+            scale_agents(cluster, 2).await?;
+            cluster.namespace(namespace).await?;
+            let gateway = gateway(namespace, "edge", listeners, "envoyDeployment: {replicas: 2}");
+            cluster.kubectl.apply(&[&class(CLASS), &gateway, objects]).await?;
+            let scene = Scene { cluster, namespace, address: cluster.address(namespace, "edge").await? };
+            scene.expect(0, "wait gateway/edge --fail-on warning", "").await?;
+            test(&scene).await
+        };
+        let tested = tested.await;
+        cluster.forget(namespace).await?;
+        scale_agents(cluster, 1).await?;
+        tested
+    }
+
+    /// Runs a command of the plugin in the namespace, with `stdin`.
+    async fn say(&self, command: &str, stdin: &str) -> anyhow::Result<Said> {
+        let namespace = (command != "check").then_some(["-n", self.namespace]).into_iter().flatten();
+        let words: Vec<&str> = ["gateway"].into_iter().chain(command.split(' ')).chain(namespace).collect();
+        self.cluster.kubectl.say_with(&words, stdin).await
+    }
+
+    /// Checks a command's exit code, and that it prints `text`, however lines are wrapped.
+    async fn expect(&self, code: i32, command: &str, text: &str) -> anyhow::Result<()> {
+        check(&self.say(command, "").await?, code, command, text)
+    }
+
+    /// Applies `manifests`, and checks `wait -f` for them like [`Scene::expect`].
+    async fn apply_and_wait(&self, manifests: &str, code: i32, text: &str) -> anyhow::Result<()> {
+        self.cluster.kubectl.apply(&[manifests]).await?;
+        check(&self.say("wait -f -", manifests).await?, code, "wait -f", text)
+    }
+}
+
+fn check(said: &Said, code: i32, command: &str, text: &str) -> anyhow::Result<()> {
+    let all = format!("{} {}", said.out, said.err).split_whitespace().collect::<Vec<_>>().join(" ");
+    let Said { code: found, out, err } = said;
+    ensure!(
+        *found == code && all.contains(text),
+        "`{command}` exited with {found}; expected {code} and `{text}`:\n{out}{err}"
+    );
+    Ok(())
+}
+
+/// Scales the agent, and waits until exactly that many replicas run.
+async fn scale_agents(cluster: &Cluster, replicas: usize) -> anyhow::Result<()> {
+    let flag = format!("--replicas={replicas}");
+    cluster.kubectl.run(&["scale", "deployment/envoy-gateway", "-n", CONTROL_PLANE, &flag]).await?;
+    cluster.agents_ready().await?;
+    eventually("the number of agents", PATIENCE, async || {
+        let pods = cluster.kubectl.list(&["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"]).await?;
+        ensure!(pods.len() == replicas, "there are {}", pods.len());
+        Ok(())
+    })
+    .await
+}
+
+/// A Gateway, and its EnvoyProxy with these settings for Kubernetes.
+fn gateway(namespace: &str, name: &str, listeners: &str, settings: &str) -> String {
+    format!(
+        "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyProxy
+metadata: {{name: {name}, namespace: {namespace}}}
+spec:
+  shutdown: {{minDrainDuration: 1s}}
+  provider: {{type: Kubernetes, kubernetes: {{{settings}}}}}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {{name: {name}, namespace: {namespace}}}
+spec:
+  gatewayClassName: {CLASS}
+  infrastructure: {{parametersRef: {{group: gateway.envoyproxy.io, kind: EnvoyProxy, name: {name}}}}}
+  listeners: [{listeners}]"
+    )
+}

@@ -1,0 +1,159 @@
+//! Failures that only traffic shows. Clients reach both proxies, and those report to both replicas.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use anyhow::ensure;
+use axum::http::{StatusCode, Uri};
+use gateway_tests::certificates::{Authority, config_map, secret};
+use gateway_tests::client::{Connection, get};
+use gateway_tests::envoy::free_port;
+use tokio::net::{TcpListener, UdpSocket};
+
+use super::Scene;
+use crate::cluster::{Cluster, PATIENCE, eventually};
+
+const NAMESPACE: &str = "all-requests";
+
+const LISTENERS: &str = "{name: http, protocol: HTTP, port: 80}, {name: unknown-host, protocol: HTTP, port: 81}, \
+    {name: proxied, protocol: HTTP, port: 82}, {name: udp, protocol: UDP, port: 9001}, \
+    {name: mtls, protocol: HTTPS, port: 443, tls: {certificateRefs: [{name: server}]}}";
+
+/// How many requests each client sends.
+const REQUESTS: usize = 30;
+
+/// The object to ask about, the exit code, and the finding's code.
+const FINDINGS: [(&str, i32, &str); 6] = [
+    ("gateway/edge", 0, "EGX-5122"),
+    ("httproute/proxied", 0, "EGX-5121"),
+    ("httproute/mtls", 0, "EGX-5121"),
+    ("httproute/rewritten", 0, "EGX-5123"),
+    ("httproute/three", 0, "EGX-5124"),
+    ("udproute/closed", 1, "EGX-5130"),
+];
+
+pub(crate) async fn failures_at_any_proxy_are_shown(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+    let (authority, own) = (Authority::new(), cluster.own_address().await?);
+    let (good, also_good) = (backend(own, StatusCode::OK).await?, backend(own, StatusCode::OK).await?);
+    let failing = backend(own, StatusCode::INTERNAL_SERVER_ERROR).await?;
+    let rewrite = "[{type: URLRewrite, urlRewrite: {path: {type: ReplacePrefixMatch, replacePrefixMatch: /}}}]";
+    let objects = [
+        secret(NAMESPACE, "server", &authority.certificate("mtls.example.com")),
+        config_map(NAMESPACE, "clients", &authority),
+        service("one", "TCP", own, &[good]),
+        service("three", "TCP", own, &[good, failing, also_good]),
+        service("closed", "UDP", own, &[free_port()]),
+        route("rewritten", "http", "one", rewrite),
+        route("three", "http", "three", "[]"),
+        route("known-host", "unknown-host", "one", "[]"),
+        route("proxied", "proxied", "one", "[]"),
+        route("mtls", "mtls", "one", "[]"),
+        policy("proxied", "proxyProtocol: {optional: false}"),
+        policy("mtls", "tls: {clientValidation: {caCertificateRefs: [{kind: ConfigMap, group: '', name: clients}]}}"),
+        format!(
+            "apiVersion: gateway.networking.k8s.io/v1
+kind: UDPRoute
+metadata: {{name: closed, namespace: {NAMESPACE}}}
+spec: {{parentRefs: [{{name: edge, sectionName: udp}}], rules: [{{backendRefs: [{{name: closed, port: 80}}]}}]}}"
+        ),
+    ];
+    let objects = objects.join("\n---\n");
+    Scene::run(&cluster, NAMESPACE, (LISTENERS, &objects), async |scene| {
+        scene.apply_and_wait(&objects, 0, "").await?;
+        send(scene.address.ip(), own, &authority).await?;
+        for (object, code, finding) in FINDINGS {
+            let explain = async || scene.expect(code, &format!("explain {object}"), finding).await;
+            eventually(finding, PATIENCE / 6, explain).await?;
+            scene.expect(1, &format!("status {object} --fail-on warning"), "EGX-51").await?;
+            scene.expect(code, &format!("wait {object}"), finding).await?;
+        }
+        // Each replica has a part of the requests, and either one answers.
+        for _ in 0..4 {
+            scene.expect(0, "explain httproute/rewritten", &format!("{REQUESTS} requests")).await?;
+            scene.expect(0, "explain httproute/three", &SocketAddr::new(own, failing).to_string()).await?;
+        }
+        scene.expect(1, "check", "kubectl gateway explain").await
+    })
+    .await
+}
+
+/// Sends the traffic of each case, and checks what the client gets.
+async fn send(gateway: IpAddr, own: IpAddr, authority: &Authority) -> anyhow::Result<()> {
+    let at = |port| SocketAddr::new(gateway, port);
+    let status =
+        async |host: &str, port| get(&format!("{host}.example.com/api/cart")).at(at(port)).await.map(|it| it.status);
+    let mut failed = 0;
+    for _ in 0..REQUESTS {
+        ensure!(status("other", 81).await? == 404 && status("rewritten", 80).await? == 404, "a request succeeds");
+        ensure!(status("proxied", 82).await.is_err(), "a request without a PROXY header gets a response");
+        failed += usize::from(status("three", 80).await? == 500);
+        let without_certificate = async {
+            let mut connection =
+                Connection::open_tls(own, at(443), "mtls.example.com", authority.client_config()).await?;
+            connection.send(&get("mtls.example.com/api/cart")).await
+        };
+        ensure!(without_certificate.await.is_err(), "a client without a certificate gets a response");
+        UdpSocket::bind((own, 0)).await?.send_to(b"hello", at(9001)).await?;
+    }
+    ensure!((1..REQUESTS).contains(&failed), "{failed} requests reached the endpoint that fails");
+    Ok(())
+}
+
+/// Starts a backend that responds with `status` below `/api/`, and with 404 elsewhere. Returns its port.
+async fn backend(address: IpAddr, status: StatusCode) -> anyhow::Result<u16> {
+    let listener = TcpListener::bind((address, 0)).await?;
+    let port = listener.local_addr()?.port();
+    let respond =
+        move |uri: Uri| async move { if uri.path().starts_with("/api/") { status } else { StatusCode::NOT_FOUND } };
+    tokio::spawn(async move { axum::serve(listener, axum::Router::new().fallback(respond)).await });
+    Ok(port)
+}
+
+/// A Service whose endpoints are `ports` of this program.
+fn service(name: &str, protocol: &str, address: IpAddr, ports: &[u16]) -> String {
+    let family = if address.is_ipv4() { "IPv4" } else { "IPv6" };
+    let slice = |port: &u16| {
+        format!(
+            "
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {{name: {name}-{port}, namespace: {NAMESPACE}, labels: {{kubernetes.io/service-name: {name}}}}}
+addressType: {family}
+ports: [{{name: main, port: {port}, protocol: {protocol}}}]
+endpoints: [{{addresses: ['{address}'], conditions: {{ready: true}}}}]"
+        )
+    };
+    let slices: String = ports.iter().map(slice).collect();
+    format!(
+        "apiVersion: v1
+kind: Service
+metadata: {{name: {name}, namespace: {NAMESPACE}}}
+spec: {{ports: [{{name: main, port: 80, protocol: {protocol}}}]}}{slices}"
+    )
+}
+
+/// The HTTPRoute of `NAME.example.com/api`.
+fn route(name: &str, listener: &str, service: &str, filters: &str) -> String {
+    format!(
+        "apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {{name: {name}, namespace: {NAMESPACE}}}
+spec:
+  parentRefs: [{{name: edge, sectionName: {listener}}}]
+  hostnames: [{name}.example.com]
+  rules: [{{matches: [{{path: {{value: /api}}}}], filters: {filters}, backendRefs: [{{name: {service}, port: 80}}]}}]"
+    )
+}
+
+/// A ClientTrafficPolicy for one listener.
+fn policy(listener: &str, setting: &str) -> String {
+    format!(
+        "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: ClientTrafficPolicy
+metadata: {{name: {listener}, namespace: {NAMESPACE}}}
+spec:
+  targetRefs: [{{group: gateway.networking.k8s.io, kind: Gateway, name: edge, sectionName: {listener}}}]
+  {setting}"
+    )
+}
