@@ -13,6 +13,7 @@ mod objects;
 mod picture;
 mod proxies;
 mod recorder;
+mod stages;
 mod trace;
 mod traffic;
 

@@ -71,7 +71,7 @@ fn verdict_in_words(verdict: Verdict) -> Markup {
 
 /// A layer with its evidence and findings.
 fn layer(layer: &Layer, report: &Report) -> Markup {
-    let Layer { name, verdict, summary, evidence, findings } = layer;
+    let Layer { name, verdict, summary, evidence, findings, stages } = layer;
     let (class, sign, word) = match verdict {
         Verdict::Yes if layer.has_warning() => ("warning", "‼", "with a warning"),
         Verdict::Yes => ("serving", "✓", "yes"),
@@ -87,6 +87,7 @@ fn layer(layer: &Layer, report: &Report) -> Markup {
             } @else {
                 p { (summary) }
             }
+            @for one in stages { (super::stages::draw(one)) }
             (facts(evidence))
             @for one in findings.iter().filter(|finding| finding.severity != Severity::Info) { (finding(one, &report.object)) }
         }

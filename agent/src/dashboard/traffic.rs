@@ -7,12 +7,15 @@ use std::sync::Arc;
 use axum::Extension;
 use axum::response::Html;
 use gateway_shared::explain::report::Subject;
+use gateway_shared::explain::status::StatusList;
 use gateway_shared::explain::words::age;
 use gateway_shared::inspect::traffic::{Flow, Place, Silent, Traffic, Unit, share};
+use gateway_shared::proto::v1::StatusRequest;
+use gateway_shared::proto::v1::agent_server::Agent as _;
 use maud::{Markup, PreEscaped, html};
 
-use super::api_client::{PageClient, Refused};
-use super::frame::{Tab, frame, hidden, mark, named};
+use super::api_client::{PageClient, Refused, read};
+use super::frame::{Tab, frame, hidden, mark, named, state};
 use super::recorder::Recorder;
 use crate::access::{inspection, listing};
 use crate::evidence::traffic::counted;
@@ -39,7 +42,14 @@ pub(super) async fn page(asker: PageClient, Extension(recorder): Extension<Recor
         }
     }
     let left_out = listing::left_out(&counted(), &[], &visitor).await?;
-    Ok(frame("Traffic", Tab::Traffic, &content(&steps, &seen, &left_out)))
+    let answer = asker.service.status(asker.asks(StatusRequest::default())).await?.into_inner();
+    let list: StatusList = read(&answer.list)?;
+    // The verdict is that of now, so it belongs to the last step.
+    let mut judged = steps.clone();
+    judged.last_mut().into_iter().for_each(|step| Arc::make_mut(step).judge(&list.items));
+    let with_problem = judged.last().into_iter().flat_map(|step| step.flows()).filter(|flow| flow.state.is_some());
+    seen.extend(with_problem.map(|flow| &flow.place.object));
+    Ok(frame("Traffic", Tab::Traffic, &content(&judged, &seen, &left_out)))
 }
 
 fn content(steps: &[Arc<Traffic>], seen: &BTreeSet<&Subject>, left_out: &[String]) -> Markup {
@@ -93,7 +103,7 @@ fn table(name: &str, courses: &[(&Place, Course<'_>)]) -> Markup {
             table.traffic role="table" {
                 caption { (name) }
                 thead role="rowgroup" { tr role="row" {
-                    @for name in ["Object", "Rate", "Errors", "p50 latency", "p99 latency", "History"] {
+                    @for name in ["Object", "State", "Rate", "Errors", "p50 latency", "p99 latency", "History"] {
                         th scope="col" role="columnheader" { (name) }
                     }
                 } }
@@ -115,11 +125,10 @@ fn line(place: &Place, course: &Course<'_>) -> Markup {
     html! {
         tr role="row" {
             th scope="row" role="rowheader" { (named(&place.object)) @if let Some(port) = &place.port { ", port " (port) } }
+            td role="cell" title=[now.and_then(|flow| flow.why.as_ref())] { @if let Some(it) = now.and_then(|flow| flow.state) { (state(it, None)) } }
             td role="cell" data-label="rate" { (now.map_or(0.0, |flow| flow.per_second)) " " span.faint { (unit) "/s" } }
             td role="cell" data-label="errors" {
-                @if errors > 0 { (mark("broken", "✗", &share(errors, count))) }
-                @else if count > 0 { (mark("serving", "✓", "none")) }
-                @else { (mark("foreign", "·", "idle")) }
+                @if errors > 0 { (share(errors, count)) } @else if count > 0 { "none" } @else { span.faint { "idle" } }
             }
             td role="cell" data-label="p50" { @if let Some(latency) = latency { (latency.p50) " ms" } }
             td role="cell" data-label="p99" { @if let Some(latency) = latency { (latency.p99) " ms" } }

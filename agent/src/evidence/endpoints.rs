@@ -20,6 +20,8 @@ const REMEMBERED_AT_MOST: usize = 100_000;
 pub(super) struct Memory {
     hasher: RandomState,
     seen: HashMap<u64, Seen>,
+    /// The previous values of other counters.
+    pub(super) counters: super::counters::Memory,
 }
 
 #[derive(Clone, Copy, Debug)]

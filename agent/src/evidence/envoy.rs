@@ -3,8 +3,8 @@
 //! Only names and counts are requested: with thousands of routes, those alone are many megabytes.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
-use std::time::{Duration, SystemTime};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant, SystemTime};
 
 use gateway_shared::explain::facts::concern::Clusters;
 use gateway_shared::explain::facts::evidence::{AdminFacts, EndpointFailure};
@@ -16,6 +16,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::admin::{Admin, BY_NAME, by_name};
 use super::clusters;
+use super::counters::{self, Totals};
 use super::endpoints::Memory;
 use crate::translation::journal::milliseconds;
 
@@ -70,14 +71,25 @@ pub(super) async fn ask<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     facts.asked_at = milliseconds(SystemTime::now());
     facts.requests = requests(&statuses, made);
     facts.ailing = clusters::ailing(&statuses, node, memory);
+    let compare = |totals: Totals| {
+        let mut memory = memory.lock().unwrap_or_else(PoisonError::into_inner);
+        memory.counters.compare(node, &totals, &statuses, Instant::now())
+    };
+    facts.counters = compare(Totals::fetch(&mut admin).await?);
     let unsure = facts.ailing.iter().filter(|it| matches!(it.what, EndpointFailure::MayRefuse { .. }));
     // Requests that bypass a failing rate limit service succeed, so only its counters show the failure.
     let limiter = Some(rate_limit_service::CLUSTER).filter(|name| clusters::is_mixed(&statuses, node, name, memory));
     let unsure = limiter.into_iter().chain(unsure.map(|it| it.cluster.as_str()));
     let unsure: BTreeSet<String> = unsure.map(str::to_owned).take(BY_NAME).collect();
-    if !unsure.is_empty() {
+    let is_mixed = counters::is_mixed(&facts.counters);
+    if is_mixed || !unsure.is_empty() {
         // If there is traffic, a second sample shortly after settles it.
         tokio::time::sleep(SECOND_LOOK).await;
+    }
+    if is_mixed {
+        facts.counters = compare(Totals::fetch(&mut admin).await?);
+    }
+    if !unsure.is_empty() {
         let again = clusters::ailing(&clusters::named(&mut admin, &unsure).await?, node, memory);
         facts.ailing.retain(|it| !unsure.contains(&it.cluster));
         facts.ailing.extend(again);
@@ -159,6 +171,7 @@ mod tests {
             json!({ "configs": [{ "route_config": {
                 "name": "infra/edge/http~1", "virtual_hosts": [{ "routes": [{ "name": "httproute/shop/old" }] }],
             } }] }),
+            json!("http.http-80.lua.errors: 3\nhttp.http-80.lua.executions: 3\n"),
             cart("5"),
         ];
         let clusters = Clusters::Named(["cart".to_owned()].into());
@@ -168,6 +181,7 @@ mod tests {
         assert_eq!((facts.warming_clusters, facts.routes), (["slow".into()].into(), vec!["infra/edge/http~1".into()]));
         assert_eq!(facts.older_routes, ["httproute/shop/old".to_owned()].into());
         assert_eq!(facts.endpoints.get("cart"), Some(&EndpointCount { healthy: 1, total: 1 }));
+        assert_eq!(facts.counters.scripts.get("http-80").map(|it| it.errors), Some(3));
         // Which of its failures and successes came last is found out by looking again.
         let dead = facts.ailing.first().unwrap();
         assert!(matches!(dead.what, EndpointFailure::Refuses { attempts: 3, seconds: Some(_) }), "{dead:?}");

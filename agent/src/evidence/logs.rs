@@ -62,7 +62,7 @@ impl EvidenceSources {
 }
 
 impl LogFile {
-    fn new(proxy: String, admin: AdminAddress, path: PathBuf) -> Self {
+    pub(super) fn new(proxy: String, admin: AdminAddress, path: PathBuf) -> Self {
         Self { proxy, admin: AdminClient::new(admin, FLUSH_LIMIT), path, position: 0 }
     }
 

@@ -1,7 +1,9 @@
 //! Gathers live evidence for API responses: snapshots, the ledger, and data from each Envoy's admin interface.
 
 mod admin;
+mod causes;
 mod clusters;
+mod counters;
 mod endpoints;
 mod envoy;
 pub mod levels;
@@ -19,15 +21,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 
-use gateway_shared::explain::facts::Facts;
 use gateway_shared::explain::facts::concern::{Clusters, Concern};
 use gateway_shared::explain::facts::evidence::{
     AdminFacts, Delivery, FleetEvidence, Held, InfraFacts, Known, LiveEvidence, ProxyFacts, RejectedResource,
     Rejection, ResponseTiming, SnapshotFacts,
 };
 use gateway_shared::explain::facts::requests::{RecentRequests, RequestScope};
-use gateway_shared::explain::facts::sources::Sources;
-use gateway_shared::explain::traffic::probes;
 use gateway_shared::pipeline::{self, Outcome};
 use gateway_shared::xds::table::ResourceType;
 use tokio::sync::{Semaphore, watch};
@@ -40,7 +39,6 @@ use self::rate_limits::RateLimits;
 use crate::infra::host::lease::Phase;
 use crate::infra::host::{FleetStatus, HostStatus};
 use crate::infra::remote::status::{RemoteStatus, Results, UNCONFIRMED};
-use crate::request_log::probe;
 use crate::request_log::store::RequestLog;
 use crate::translation::journal::milliseconds;
 use crate::xds::cache::SnapshotCache;
@@ -186,11 +184,7 @@ impl EvidenceSources {
             tokio::join!(self.fleets(outcome, concern), rate_limits, self.requests_and_gaps(scope));
         let now = std::time::UNIX_EPOCH.elapsed().ok().map(|time| time.as_secs().cast_signed());
         let live = LiveEvidence { now, fleets, rate_limits, requests, request_gaps, ..LiveEvidence::default() };
-        if live.requests.is_none() {
-            return live;
-        }
-        let wanted = probes::wanted(&Facts::new(outcome, &Sources::default(), Some(&live)));
-        LiveEvidence { probes: probe::all(wanted, self.host.is_some()).await, ..live }
+        self.with_causes(outcome, live).await
     }
 
     /// The evidence on each fleet in `concern`.

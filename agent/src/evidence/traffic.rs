@@ -102,28 +102,35 @@ impl EvidenceSources {
         sample
     }
 
-    /// The requests that filters rejected, by Route. Envoy only counts them by listener, so they come from the request log.
+    /// What only the request log shows of each Route: the requests that filters rejected, which Envoy counts by listener,
+    /// and the gRPC errors and cut streams, which it counts as successes.
     async fn rejected(&self, outcome: &Outcome, concern: &Concern) -> Option<Counted> {
         let scope = RequestScope { fleets: concern.keys().cloned().collect(), routes: None };
-        let mut routes = BTreeMap::<_, u64>::new();
-        for (id, requests) in self.requests(&scope).await?.into_iter().filter(|(_, requests)| requests.rejected > 0) {
+        let mut routes = BTreeMap::<_, Counts>::new();
+        for (id, requests) in self
+            .requests(&scope)
+            .await?
+            .into_iter()
+            .filter(|(_, requests)| requests.rejected + requests.failed_below_400 > 0)
+        {
             let is_meant = match concern.get(&id.ir_key) {
                 Some(Clusters::Named(names)) => names.iter().any(|name| RuleId::prefix(name) == &*id.rule),
                 _ => true,
             };
             if let Some((route, _)) = RuleId::parse(&id.rule).filter(|_| is_meant) {
-                *routes.entry(route).or_default() += requests.rejected;
+                let (total, refused, failed) = (requests.rejected, requests.rejected, requests.failed_below_400);
+                routes.entry(route).or_default().add(&Counts { total, refused, failed, ..Counts::default() });
             }
         }
         let sources = Sources::default();
         let facts = Facts::new(outcome, &sources, None);
-        let series = routes.into_iter().map(|(route, total)| Series {
+        let series = routes.into_iter().map(|(route, counts)| Series {
             place: Place {
                 object: Subject { generation: None, ..facts.subject(route.kind.kind(), &route.key) },
                 port: None,
             },
             route: None,
-            counts: Counts { total, refused: total, ..Counts::default() },
+            counts,
         });
         Some(Counted { proxy: "request log".to_owned(), series: series.collect(), ..Counted::default() })
     }

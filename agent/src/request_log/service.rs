@@ -3,10 +3,12 @@
 
 use gateway_shared::proto::logs::logs_service_server::{LogsService, LogsServiceServer};
 use gateway_shared::proto::logs::{AnyValue, ExportLogsServiceRequest, ExportLogsServiceResponse, ResourceLogs};
-use gateway_shared::xds::request_log::{Line, OTHERS};
+use gateway_shared::xds::request_log::{
+    CONNECTION_SAMPLE, CONNECTIONS, ConnectionLine, ERRORS, Line, OTHERS, REQUEST_SAMPLE, REQUESTS,
+};
 use tonic::{Request, Response, Status};
 
-use super::store::RequestLog;
+use super::store::{Entry, RequestLog};
 use crate::xds::authentication::Authentication;
 use crate::xds::node::NodeIdentity;
 
@@ -29,6 +31,20 @@ fn text(value: Option<&AnyValue>) -> Option<&str> {
     std::str::from_utf8(&value?.string_value).ok()
 }
 
+/// Parses an entry of the log `name`.
+fn entry<'t>(name: &str, text: &'t str) -> Option<Entry<'t>> {
+    match name {
+        _ if name == REQUESTS.name || name == REQUEST_SAMPLE.name => Line::parse_full(text).map(Entry::Request),
+        _ if name == CONNECTIONS.name || name == CONNECTION_SAMPLE.name => {
+            ConnectionLine::parse(text).map(Entry::Connection)
+        }
+        _ if name == ERRORS.name => Line::parse(text).map(Entry::Request),
+        // A response with a flag is also in the log of errors.
+        _ if name == OTHERS.name => Line::parse(text).filter(|line| line.flags.is_empty()).map(Entry::Request),
+        _ => None,
+    }
+}
+
 #[tonic::async_trait]
 impl LogsService for Receiver {
     async fn export(
@@ -43,14 +59,13 @@ impl LogsService for Receiver {
             let node =
                 NodeIdentity { id: label("node_name").into(), ir_key: label("cluster_name").into(), envoy: None };
             if let Some(authentication) = &self.authentication {
-                authentication.check(request.metadata(), &node).await?;
+                authentication.check_log(request.metadata(), &node).await?;
             }
-            // A response with a flag is also in the log of errors.
-            let skips_flags = label("log_name") == OTHERS.name;
+            let name = label("log_name");
             let records = scope_logs.iter().flat_map(|scope| &scope.log_records);
-            let lines = records.filter_map(|it| Some((it.time_unix_nano, Line::parse(text(it.body.as_ref())?)?)));
-            self.log
-                .record(&node, &lines.filter(|(_, line)| !skips_flags || line.flags.is_empty()).collect::<Vec<_>>());
+            let entries = records.filter_map(|it| Some((it.time_unix_nano, entry(name, text(it.body.as_ref())?)?)));
+            let is_sample = name == REQUEST_SAMPLE.name || name == CONNECTION_SAMPLE.name;
+            self.log.record(&node, &entries.collect::<Vec<_>>(), is_sample);
         }
         Ok(Response::new(ExportLogsServiceResponse {}))
     }

@@ -1,19 +1,23 @@
-//! The recent requests of all rules. Requests that an earlier configuration of a Route served are dropped.
+//! The recent traffic of all rules and listeners. What an earlier configuration served is dropped.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use gateway_shared::explain::facts::requests::{RecentRequests, RequestScope, RuleId};
+use gateway_shared::explain::facts::requests::{ListenerId, RecentRequests, RequestScope, RuleId};
 use gateway_shared::explain::traffic::cause::Cause;
 use gateway_shared::gatewayapi::decision::RouteFragment;
 use gateway_shared::gatewayapi::engine::assembly::RouteId;
-use gateway_shared::gatewayapi::translate::Translation;
-use gateway_shared::xds::request_log::{ERRORS, Line, OTHERS};
+use gateway_shared::pipeline::Outcome;
+use gateway_shared::xds::request_log::{Class, ConnectionLine, Line, OTHERS, REQUESTS};
+use gateway_shared::xds::table::ResourceType;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::tally::Tally;
+use super::sampling::Sampling;
+use super::tally::{Event, Tally};
 use crate::translation::Latest;
+use crate::translation::journal::Journal;
 use crate::xds::node::NodeIdentity;
 
 /// For how long a rule or a proxy without requests is kept, in milliseconds.
@@ -21,57 +25,201 @@ const KEPT: u64 = 10 * 60 * 1000;
 /// How often those are dropped, in milliseconds.
 const SWEEP: u64 = 10 * 1000;
 /// The time that a batch of lines may take from Envoy's buffer to the store.
-const TRANSIT: Duration = Duration::from_millis(25);
+const TRANSIT: Duration = Duration::from_millis(40);
+/// The most filter chains of a fleet that are counted, whatever names a proxy sends.
+const CHAINS: usize = 10_000;
+
+/// One entry of a log.
+#[derive(Clone, Copy, Debug)]
+pub enum Entry<'l> {
+    /// A request.
+    Request(Line<'l>),
+    /// A connection.
+    Connection(ConnectionLine<'l>),
+}
 
 /// The store. Clones share their content.
 #[derive(Clone, Debug)]
 pub struct RequestLog {
     state: Arc<Mutex<State>>,
     latest: Latest,
+    /// The changes that may have caused failures.
+    pub journal: Journal,
     started: Instant,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    /// By fleet, then by [`RuleId::rule`].
-    fleets: HashMap<Arc<str>, BTreeMap<Arc<str>, Entry>>,
+    fleets: HashMap<Arc<str>, Fleet>,
     /// By proxy: what to add to its clock to get ours, and when that was last updated.
     clocks: HashMap<Arc<str>, (i64, u64)>,
     swept: u64,
 }
 
+#[derive(Debug, Default)]
+struct Fleet {
+    /// By [`RuleId::rule`].
+    rules: BTreeMap<Arc<str>, Counted>,
+    /// By [`ListenerId::name`], or by the empty name if Envoy doesn't log the listener.
+    listeners: BTreeMap<Arc<str>, Counted>,
+    sampling: Sampling,
+}
+
 #[derive(Debug)]
-struct Entry {
-    /// The Route as it was translated when these requests were served; `None` for requests without a route.
-    route: Option<Arc<RouteFragment>>,
-    /// When `route` was last compared with the latest translation.
+struct Counted {
+    /// The configuration that served these requests.
+    basis: Basis,
+    /// When `basis` was last compared with the latest translation.
     compared: u64,
     /// Requests that began earlier were served by another configuration.
     since: u64,
     tally: Tally,
 }
 
-impl Entry {
-    /// Restarts the count if the Route has changed. Returns whether it still exists.
-    fn follow(&mut self, translation: &Translation, changed: u64, now: u64) -> bool {
-        let Some(known) = self.route.as_mut().filter(|_| self.compared <= changed) else { return true };
-        let Some(route) = translation.routes.get(&RouteId { kind: known.kind, key: known.key.clone() }) else {
-            return false;
-        };
-        if !Arc::ptr_eq(known, route) && *known != *route {
-            self.tally.restart();
-            // A later, unrelated translation may have followed the change.
-            self.since = changed.min(self.compared + 1000);
+#[derive(Debug)]
+enum Basis {
+    Route(Arc<RouteFragment>),
+    /// The versions of the fleet's listeners, and of one more type: secrets for connections, and routes for requests.
+    Versions(ResourceType, String),
+}
+
+/// The latest translation of one fleet.
+#[derive(Clone, Copy)]
+struct Current<'t> {
+    outcome: &'t Outcome,
+    ir_key: &'t str,
+    /// When it was published.
+    changed: u64,
+    now: u64,
+}
+
+impl Current<'_> {
+    fn versions(&self, kind: ResourceType) -> String {
+        let table = self.outcome.snapshots.get(self.ir_key).map(|snapshot| &snapshot.table);
+        table.map(|it| it.of(ResourceType::Listener).version_info() + &it.of(kind).version_info()).unwrap_or_default()
+    }
+}
+
+impl Counted {
+    fn new(basis: Basis, now: u64) -> Self {
+        Self { basis, compared: now, since: 0, tally: Tally::default() }
+    }
+
+    /// Restarts the count if the configuration has changed. Returns whether its Route still exists.
+    fn follow(&mut self, current: Current<'_>, sampling: &Sampling) -> bool {
+        if self.compared > current.changed {
+            return true;
         }
-        (*known, self.compared) = (Arc::clone(route), now);
+        let has_changed = match &mut self.basis {
+            Basis::Route(known) => {
+                let id = RouteId { kind: known.kind, key: known.key.clone() };
+                let Some(route) = current.outcome.translation.routes.get(&id) else { return false };
+                let known = std::mem::replace(known, Arc::clone(route));
+                !Arc::ptr_eq(&known, route) && known != *route
+            }
+            Basis::Versions(kind, known) => {
+                let versions = current.versions(*kind);
+                std::mem::replace(known, versions.clone()) != versions
+            }
+        };
+        if has_changed {
+            self.tally.restart(sampling, current.now);
+            // A later, unrelated translation may have followed the change.
+            self.since = current.changed.min(self.compared + 1000);
+        }
+        self.compared = current.now;
         true
+    }
+
+    fn add(&mut self, current: Current<'_>, sampling: &Sampling, event: &Event<'_>) {
+        if self.follow(current, sampling) && event.at.saturating_sub(event.line.milliseconds) >= self.since {
+            self.tally.add(event, sampling);
+        }
+    }
+}
+
+impl Fleet {
+    fn add_request(&mut self, current: Current<'_>, line: Line<'_>, at: u64) {
+        let event = Event { line, cause: Cause::of(&line), class: Class::of_request(&line), at };
+        let listener = ListenerId { counts_connections: false, port: line.port, chain: line.chain };
+        if !line.route.is_empty() {
+            self.add_to_rule(current, RuleId::prefix(line.route), &event);
+            let line = Line { milliseconds: line.milliseconds, ..Line::default() };
+            self.add_to_listener(current, listener, &Event { line, cause: None, ..event });
+        } else if !matches!(event.cause, None | Some(Cause::Cancelled)) {
+            // Without a cause, it is a health check that a filter answers.
+            self.add_to_listener(current, listener, &event);
+        }
+    }
+
+    fn add_connection(&mut self, current: Current<'_>, connection: &ConnectionLine<'_>, at: u64) {
+        let &ConnectionLine { port, chain, client, flags, milliseconds, cluster, endpoint, details, .. } = connection;
+        let line = Line { flags, milliseconds, route: chain, client, details, ..Line::default() };
+        let (class, cause) = (Class::of_connection(connection), Cause::at_listener(connection));
+        let event = Event { line: Line { reason: connection.downstream_reason, ..line }, cause, class, at };
+        self.add_to_listener(current, ListenerId { counts_connections: true, port, chain }, &event);
+        let route = RuleId::route(chain).filter(|route| !route.kind.is_http());
+        let is_denied = Cause::at_route(connection) == Some(Cause::Denied);
+        if let Some(route) = route.filter(|_| cause.is_none() || is_denied) {
+            let line = Line { cluster, endpoint, reason: connection.upstream_reason, ..line };
+            let event = Event { line, cause: Cause::at_route(connection), class, at };
+            self.add_to_rule(current, &RuleId::of_route(route.kind.kind(), &route.key), &event);
+        }
+    }
+
+    fn add_to_rule(&mut self, current: Current<'_>, rule: &str, event: &Event<'_>) {
+        if !self.rules.contains_key(rule) {
+            let route = RuleId::route(rule).and_then(|id| current.outcome.translation.routes.get(&id));
+            let index = RuleId::parse(rule).map(|(_, index)| index);
+            let has_rule = |route: &&Arc<RouteFragment>| match index {
+                Some(index) => route.parents.iter().any(|parent| index < parent.rules),
+                None => !route.kind.is_http() && rule == RuleId::of_route(route.kind.kind(), &route.key),
+            };
+            let Some(route) = route.filter(has_rule) else { return };
+            self.rules.insert(rule.into(), Counted::new(Basis::Route(Arc::clone(route)), current.now));
+        }
+        self.rules.get_mut(rule).into_iter().for_each(|counted| counted.add(current, &self.sampling, event));
+    }
+
+    fn add_to_listener(&mut self, current: Current<'_>, listener: ListenerId<'_>, event: &Event<'_>) {
+        let name = if listener.port == 0 { String::new() } else { listener.name() };
+        if !self.listeners.contains_key(name.as_str()) && self.listeners.len() < CHAINS && name.len() < 1024 {
+            let kind = if listener.counts_connections { ResourceType::Secret } else { ResourceType::Route };
+            let counted = Counted::new(Basis::Versions(kind, current.versions(kind)), current.now);
+            self.listeners.insert(name.as_str().into(), counted);
+        }
+        let counted = self.listeners.get_mut(name.as_str());
+        counted.into_iter().for_each(|counted| counted.add(current, &self.sampling, event));
+    }
+
+    /// Drops what has had no traffic for long, unless that ended with a failure, and the rules of deleted Routes.
+    fn sweep(&mut self, current: Current<'_>) {
+        let is_used = |counted: &Counted| counted.tally.last + KEPT > current.now;
+        self.listeners.retain(|_, counted| is_used(counted));
+        self.rules.retain(|_, it| (is_used(it) || it.tally.ends_with_failure()) && it.follow(current, &self.sampling));
+    }
+}
+
+impl Entry<'_> {
+    const fn milliseconds(&self) -> u64 {
+        match self {
+            Self::Request(line) => line.milliseconds,
+            Self::Connection(line) => line.milliseconds,
+        }
+    }
+
+    fn class(&self) -> Class {
+        match self {
+            Self::Request(line) => Class::of_request(line),
+            Self::Connection(line) => Class::of_connection(line),
+        }
     }
 }
 
 impl RequestLog {
     /// An empty store for the Routes of `latest`.
-    pub fn new(latest: Latest) -> Self {
-        Self { state: Arc::default(), latest, started: Instant::now() }
+    pub fn new(latest: Latest, journal: Journal) -> Self {
+        Self { state: Arc::default(), latest, journal, started: Instant::now() }
     }
 
     /// `time` on the store's clock, which leaves room for requests that began before the agent did.
@@ -79,14 +227,16 @@ impl RequestLog {
         KEPT + u64::try_from(time.saturating_duration_since(self.started).as_millis()).unwrap_or_default()
     }
 
-    /// Counts a batch of lines from one proxy, each with the start of its request in nanoseconds on the proxy's clock.
-    pub fn record(&self, node: &NodeIdentity, lines: &[(u64, Line<'_>)]) {
+    /// Counts a batch from one proxy. Each entry comes with its start, in nanoseconds on the proxy's clock. Entries of a
+    /// random sample only show how complete the others are.
+    pub fn record(&self, node: &NodeIdentity, entries: &[(u64, Entry<'_>)], is_sample: bool) {
         let Some(translated) = self.latest.borrow().clone() else { return };
-        let translation = &translated.outcome.translation;
-        let Some((ir_key, _)) = translation.fleets.get_key_value(&node.ir_key) else { return };
+        let outcome = &*translated.outcome;
+        let Some((ir_key, _)) = outcome.translation.fleets.get_key_value(&node.ir_key) else { return };
         let (now, changed) = (self.milliseconds(Instant::now()), self.milliseconds(translated.at));
-        let end = |(start, line): &(u64, Line<'_>)| (start / 1_000_000).saturating_add(line.milliseconds).cast_signed();
-        let Some(newest) = lines.iter().map(end).max() else { return };
+        let end =
+            |(start, entry): &(u64, Entry<'_>)| (start / 1_000_000).saturating_add(entry.milliseconds()).cast_signed();
+        let Some(newest) = entries.iter().map(end).max() else { return };
 
         let state = &mut *self.state.lock().unwrap_or_else(PoisonError::into_inner);
         // The line with the least delay shows the offset between the clocks best. It may drift by 1 ms a second.
@@ -96,78 +246,69 @@ impl RequestLog {
         let drift = now / 1000 - *updated / 1000;
         (*offset, *updated) = (if has_jumped { seen } else { offset.saturating_add_unsigned(drift).min(seen) }, now);
 
-        let rules = state.fleets.entry(Arc::clone(ir_key)).or_default();
-        for record @ (_, line) in lines {
-            let (cause, rule) = (Cause::of(line), RuleId::prefix(line.route));
-            // A client that disconnects at once tells nothing about the route.
-            if (rule.is_empty() && cause != Some(Cause::RequestHeaders)) || (cause.is_none() && line.status == 0) {
+        let (fleet, current) =
+            (state.fleets.entry(Arc::clone(ir_key)).or_default(), Current { outcome, ir_key, changed, now });
+        for record @ (start, entry) in entries {
+            let (at, class) = (u64::try_from(end(record).saturating_add(*offset)).unwrap_or_default(), entry.class());
+            let fingerprint = xxh3_64_with_seed(node.id.as_bytes(), *start ^ class as u64);
+            if is_sample {
+                fleet.sampling.sampled(fingerprint, class, at, now);
                 continue;
             }
-            if !rules.contains_key(rule) {
-                let known = RuleId::parse(rule).and_then(|(id, index)| {
-                    translation.routes.get(&id).filter(|route| route.parents.iter().any(|parent| index < parent.rules))
-                });
-                if known.is_none() && !rule.is_empty() {
-                    continue;
-                }
-                rules.insert(
-                    rule.into(),
-                    Entry { route: known.cloned(), compared: now, since: 0, tally: Tally::default() },
-                );
-            }
-            let Some(entry) = rules.get_mut(rule) else { continue };
-            let at = u64::try_from(end(record).saturating_add(*offset)).unwrap_or_default();
-            if entry.follow(translation, changed, now) && at.saturating_sub(line.milliseconds) >= entry.since {
-                entry.tally.add(line, cause, at);
+            fleet.sampling.logged(fingerprint, class, at);
+            match entry {
+                Entry::Request(line) => fleet.add_request(current, *line, at),
+                Entry::Connection(line) => fleet.add_connection(current, line, at),
             }
         }
+        fleet.sampling.settle(now);
         if now > state.swept + SWEEP {
             state.swept = now;
             state.clocks.retain(|_, (_, updated)| *updated + KEPT > now);
-            state.fleets.retain(|key, _| translation.fleets.contains_key(key));
-            state.fleets.values_mut().for_each(|rules| rules.retain(|_, entry| entry.tally.last + KEPT > now));
+            state.fleets.retain(|key, _| outcome.translation.fleets.contains_key(key));
+            state.fleets.iter_mut().for_each(|(ir_key, fleet)| fleet.sweep(Current { ir_key, ..current }));
         }
     }
 
-    /// The requests of `scope` that have ended by now. It waits for the lines that proxies still buffer: always for
-    /// errors, and for the others too if there are errors to compare them with.
+    /// The requests of `scope` that have ended by now. It waits for the entries that proxies still buffer.
     pub async fn settled(&self, scope: &RequestScope) -> RecentRequests {
         let asked = tokio::time::Instant::now();
         if scope.fleets.is_empty() {
             return RecentRequests::new();
         }
-        tokio::time::sleep_until(asked + ERRORS.delay + TRANSIT).await;
-        let requests = self.read(scope, asked.into_std());
-        // Envoy rejects a gRPC request with status 200.
-        if requests.iter().all(|(id, it)| it.others.is_empty() && !id.rule.starts_with("grpc")) {
-            return requests;
-        }
-        tokio::time::sleep_until(asked + OTHERS.delay + TRANSIT).await;
+        let is_unlimited = |ir_key| {
+            self.state.lock().is_ok_and(|it| it.fleets.get(ir_key).is_some_and(|it| it.listeners.contains_key("")))
+        };
+        let delay = if scope.fleets.iter().any(is_unlimited) { OTHERS.delay } else { REQUESTS.delay };
+        tokio::time::sleep_until(asked + delay + TRANSIT).await;
         self.read(scope, asked.into_std())
     }
 
-    /// The requests of `scope` as of `time`.
+    /// The traffic of the Routes of `scope`, and of all listeners of its fleets, as of `time`.
     pub fn read(&self, scope: &RequestScope, time: Instant) -> RecentRequests {
         let mut found = RecentRequests::new();
         let Some(translated) = self.latest.borrow().clone() else { return found };
-        let (asked, changed) = (self.milliseconds(time), self.milliseconds(translated.at));
+        let (now, changed) = (self.milliseconds(time), self.milliseconds(translated.at));
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         for ir_key in &scope.fleets {
-            let Some(rules) = state.fleets.get_mut(ir_key) else { continue };
+            let Some(Fleet { rules, listeners, sampling }) = state.fleets.get_mut(ir_key) else { continue };
+            sampling.settle(self.milliseconds(Instant::now()));
+            let current = Current { outcome: &translated.outcome, ir_key, changed, now };
+            let mut read = |(name, counted): (&Arc<str>, &mut Counted)| {
+                if counted.follow(current, sampling) {
+                    let id = RuleId { ir_key: Arc::clone(ir_key), rule: Arc::clone(name) };
+                    found.insert(id, counted.tally.read(sampling, now));
+                }
+            };
+            listeners.iter_mut().for_each(&mut read);
             for prefix in scope.routes.iter().flatten().map(String::as_str).chain(scope.routes.is_none().then_some(""))
             {
                 let after = rules.range_mut::<str, _>((Bound::Included(prefix), Bound::Unbounded));
-                for (rule, entry) in after.take_while(|(rule, _)| rule.starts_with(prefix)) {
-                    if entry.follow(&translated.outcome.translation, changed, asked) {
-                        found.insert(
-                            RuleId { ir_key: Arc::clone(ir_key), rule: Arc::clone(rule) },
-                            entry.tally.read(asked),
-                        );
-                    }
-                }
+                after.take_while(|(rule, _)| rule.starts_with(prefix)).for_each(&mut read);
             }
             // An entry shows that the fleet's proxies report their requests, even if none was for these Routes.
-            found.entry(RuleId { ir_key: Arc::clone(ir_key), rule: Arc::default() }).or_default();
+            let whole = found.entry(RuleId { ir_key: Arc::clone(ir_key), rule: Arc::default() }).or_default();
+            whole.sampling = sampling.factor(Class::Success, now, now);
         }
         found
     }

@@ -1,73 +1,78 @@
-//! The recent requests of one rule, in constant space. Times are milliseconds on the agent's clock.
+//! The recent requests of one rule or listener, in constant space. Times are milliseconds on the agent's clock.
+//!
+//! The window ends with the last request, so that a verdict doesn't change while nothing arrives.
 
 use std::collections::VecDeque;
 
-use gateway_shared::explain::facts::requests::{Outcome, Responses, RuleRequests, WINDOW_SECONDS};
-use gateway_shared::explain::traffic::cause::Cause;
-use gateway_shared::xds::request_log::Line;
+use gateway_shared::explain::facts::requests::{
+    Clients, EndpointAttempts, Health, Outcome, RUN, Responses, RuleRequests, Streak,
+};
+use gateway_shared::explain::traffic::cause::{Cause, Effect};
+use gateway_shared::xds::request_log::{Class, Line};
+use xxhash_rust::xxh3::xxh3_64;
 
-/// The window is counted in this many slots.
-const SLOTS: usize = 6;
-const SLOT_MILLISECONDS: u64 = WINDOW_SECONDS * 1000 / SLOTS as u64;
-/// The most outcomes, apart from success, that are kept for a rule.
+use super::sampling::Sampling;
+use super::window::{WINDOW, Window};
+
+/// The most outcomes that are kept of failures, and of the other requests that didn't succeed.
 const OUTCOMES: usize = 6;
-/// The most failures whose times are kept. A run this long shows an outage until nearly the whole window has failed.
+/// The most failures whose times are kept.
 const FAILURES: usize = 32;
-
 /// The most endpoints that are kept for an outcome.
 const ENDPOINTS: usize = 4;
+/// The most endpoints whose attempts are counted.
+const FAILING_ENDPOINTS: usize = 8;
 /// The most bytes that are kept of a field.
 const FIELD_BYTES: usize = 256;
 
-/// A count over the window.
-#[derive(Clone, Debug, Default)]
-struct Window {
-    counts: [u32; SLOTS],
-    /// The number of the latest slot.
-    newest: u64,
+/// One request or connection that has ended.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Event<'l> {
+    pub(super) line: Line<'l>,
+    /// Why it didn't succeed.
+    pub(super) cause: Option<Cause>,
+    pub(super) class: Class,
+    pub(super) at: u64,
 }
 
-impl Window {
-    fn slot(&mut self, number: u64) -> Option<&mut u32> {
-        self.counts.get_mut(usize::try_from(number % SLOTS as u64).ok()?)
-    }
-
-    fn add(&mut self, at: u64) {
-        let number = at / SLOT_MILLISECONDS;
-        for passed in (self.newest + 1..=number).take(SLOTS) {
-            self.slot(passed).into_iter().for_each(|count| *count = 0);
-        }
-        self.newest = self.newest.max(number);
-        if number + SLOTS as u64 > self.newest {
-            self.slot(number).into_iter().for_each(|count| *count = count.saturating_add(1));
-        }
-    }
-
-    fn sum(&self, now: u64) -> u64 {
-        let oldest = (now / SLOT_MILLISECONDS).max(self.newest).saturating_sub(SLOTS as u64 - 1);
-        let counts =
-            (oldest..=self.newest).filter_map(|number| self.counts.get(usize::try_from(number % SLOTS as u64).ok()?));
-        counts.copied().map(u64::from).sum()
-    }
-}
-
-/// The requests with one outcome. `responses.last` is a time, not an age.
+/// The requests with one outcome. `responses.first` and `responses.last` are times, not ages.
 #[derive(Clone, Debug)]
 struct Seen {
     responses: Responses,
+    class: Class,
     window: Window,
 }
 
-/// The requests of one rule.
+/// The attempts at one endpoint, since one of them failed.
+#[derive(Clone, Debug, Default)]
+struct Attempts {
+    address: String,
+    failed: Window,
+    succeeded: Window,
+    first: u64,
+    successes_in_a_row: usize,
+}
+
+/// The requests of one rule or listener.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Tally {
-    succeeded: Window,
+    succeeded: Vec<(Class, Window)>,
     others: Vec<Seen>,
     last_success: Option<u64>,
     /// The latest first.
     last_failures: VecDeque<u64>,
     successes_in_a_row: u64,
+    failures_since_success: u64,
+    /// `streak.last` is a time.
+    streak: Streak,
+    clients: Clients,
+    retried: Window,
+    endpoints: Vec<Attempts>,
+    /// In thousandths of a request, since a sampled entry stands for a fraction more.
     rejected: u64,
+    failed_below_400: u64,
+    /// An outage under an earlier configuration, until a request succeeds. Its times are not ages.
+    earlier_outage: Option<Responses>,
     /// When the last request ended.
     pub(super) last: u64,
 }
@@ -76,35 +81,59 @@ fn kept(field: &str) -> &str {
     field.get(..field.floor_char_boundary(FIELD_BYTES)).unwrap_or_default()
 }
 
+/// The bit of a client in [`Clients`]. All replicas hash alike, so their sets can be merged.
+fn bit(client: &str) -> u64 {
+    if client.is_empty() { 0 } else { 1 << (xxh3_64(client.as_bytes()) % u64::from(u64::BITS)) }
+}
+
 impl Tally {
-    /// Forgets the requests that an earlier configuration served.
-    pub(super) fn restart(&mut self) {
-        *self = Self { rejected: self.rejected, last: self.last, ..Self::default() };
+    /// Forgets the requests that an earlier configuration served, apart from an outage.
+    pub(super) fn restart(&mut self, sampling: &Sampling, now: u64) {
+        let earlier_outage = self.outage(sampling, now);
+        *self = Self {
+            rejected: self.rejected,
+            failed_below_400: self.failed_below_400,
+            last: self.last,
+            earlier_outage,
+            ..Self::default()
+        };
     }
 
-    /// Counts a request that ended `at`. The two logs of a proxy arrive out of order.
-    pub(super) fn add(&mut self, line: &Line<'_>, cause: Option<Cause>, at: u64) {
-        self.last = self.last.max(at);
-        let is_latest = self.last_failures.front().is_none_or(|failure| *failure <= at);
-        let Some(cause) = cause else {
-            self.succeeded.add(at);
-            self.last_success = self.last_success.max(Some(at));
-            self.successes_in_a_row += u64::from(is_latest);
+    /// Whether the last request failed, so that the tally has to be kept through any silence.
+    pub(super) const fn ends_with_failure(&self) -> bool {
+        self.failures_since_success > 0 || self.earlier_outage.is_some()
+    }
+
+    /// Counts an event. The entries of different worker threads arrive out of order.
+    pub(super) fn add(&mut self, event: &Event<'_>, sampling: &Sampling) {
+        let Event { line, cause, class, at } = event;
+        if self.last + WINDOW < *at {
+            self.clients = Clients::default();
+        }
+        self.last = self.last.max(*at);
+        let effect = cause.map(Cause::effect);
+        self.note_order(effect, *at);
+        self.note_attempts(event, effect);
+        let Some(cause) = *cause else {
+            if self.succeeded.iter().all(|(known, _)| known != class) {
+                self.succeeded.reserve_exact(1);
+                self.succeeded.push((*class, Window::default()));
+            }
+            self.succeeded.iter_mut().filter(|(known, _)| known == class).for_each(|(_, window)| window.add(*at));
+            self.clients.0 |= bit(line.client);
             return;
         };
-        if cause.is_failure() {
-            self.last_failures.insert(self.last_failures.partition_point(|other| *other > at), at);
-            self.last_failures.truncate(FAILURES);
-            if is_latest {
-                self.successes_in_a_row = u64::from(self.last_success > Some(at));
-            }
-        }
         // The external authorization and global rate limit filters add their denials to the cluster's statistics.
         let is_counted = line.details.starts_with("ext_authz_denied") || line.details == "request_rate_limited";
-        self.rejected += u64::from((400..500).contains(&line.status) && line.endpoint.is_empty() && !is_counted);
-        let Some(Seen { responses, window }) = self.seen(line, cause, at) else { return };
-        window.add(at);
-        responses.last = responses.last.max(at);
+        if (400..500).contains(&line.status) && line.endpoint.is_empty() && !is_counted {
+            self.rejected += sampling.thousandths(*class, *at);
+        } else if (1..400).contains(&line.status) && cause.is_failure() && !line.endpoint.is_empty() {
+            self.failed_below_400 += sampling.thousandths(*class, *at);
+        }
+        let Some(Seen { responses, class: _, window }) = self.seen(event, cause) else { return };
+        window.add(*at);
+        responses.last = responses.last.max(*at);
+        responses.clients.0 |= bit(line.client);
         let endpoint = kept(line.endpoint);
         if !endpoint.is_empty() && !responses.endpoints.iter().any(|known| known == endpoint) {
             responses.endpoints.insert(0, endpoint.to_owned());
@@ -112,68 +141,197 @@ impl Tally {
         }
     }
 
-    /// The entry for the outcome of `line`. When there are too many, it is counted with a similar one.
-    fn seen(&mut self, line: &Line<'_>, cause: Cause, at: u64) -> Option<&mut Seen> {
-        let fields = [line.flags, line.details, line.reason, line.cluster].map(kept);
-        let is_it = |seen: &Seen| {
-            let Outcome { status, flags, details, reason, cluster } = &seen.responses.outcome;
-            *status == line.status && [flags, details, reason, cluster] == fields
-        };
-        if let Some(index) = self.others.iter().position(is_it) {
+    /// Updates the runs of equal results. `effect` is `None` for a success.
+    fn note_order(&mut self, effect: Option<Effect>, at: u64) {
+        let is_after_failures = self.last_failures.front().is_none_or(|failure| *failure <= at);
+        match effect {
+            None | Some(Effect::Answer) => {
+                self.last_success = self.last_success.max(Some(at));
+                self.earlier_outage = None;
+                if is_after_failures {
+                    (self.successes_in_a_row, self.failures_since_success) = (self.successes_in_a_row + 1, 0);
+                }
+            }
+            Some(Effect::Failure) => {
+                self.last_failures.insert(self.last_failures.partition_point(|other| *other > at), at);
+                self.last_failures.truncate(FAILURES);
+                self.failures_since_success += u64::from(self.last_success <= Some(at));
+                if is_after_failures {
+                    self.successes_in_a_row = u64::from(self.last_success > Some(at));
+                }
+            }
+            Some(Effect::Refusal) => {}
+            Some(Effect::Neutral) => return,
+        }
+        let Streak { succeeded, length, last } = self.streak;
+        if succeeded == effect.is_none() {
+            self.streak = Streak { succeeded, length: length + 1, last: last.max(at) };
+        } else if last <= at {
+            self.streak = Streak { succeeded: effect.is_none(), length: 1, last: at };
+        }
+    }
+
+    /// Counts each attempt of a request at its endpoint. All but the last one failed.
+    fn note_attempts(&mut self, Event { line, cause, class: _, at }: &Event<'_>, effect: Option<Effect>) {
+        let is_answered = matches!(effect, None | Some(Effect::Answer));
+        if is_answered && line.attempts > 1 {
+            self.retried.add(*at);
+        }
+        let mut earlier: Vec<&str> =
+            line.attempted.split(',').filter(|_| line.attempts > 1).take(FAILING_ENDPOINTS).collect();
+        earlier.pop_if(|last| *last == line.endpoint);
+        let is_of_endpoint = cause.is_some_and(|it| it.is_failure() && (it.is_of_backend() || line.has_flag("UT")));
+        for address in earlier.into_iter().chain(is_of_endpoint.then_some(line.endpoint)).filter(|it| !it.is_empty()) {
+            self.endpoints.retain(|it| it.failed.sum(self.last) > 0);
+            let address = kept(address);
+            if self.endpoints.len() < FAILING_ENDPOINTS && self.endpoints.iter().all(|it| it.address != address) {
+                self.endpoints.push(Attempts { address: address.to_owned(), first: *at, ..Attempts::default() });
+            }
+            for attempts in self.endpoints.iter_mut().filter(|it| it.address == address) {
+                attempts.failed.add(*at);
+                attempts.successes_in_a_row = 0;
+            }
+        }
+        for attempts in self.endpoints.iter_mut().filter(|it| is_answered && it.address == line.endpoint) {
+            attempts.succeeded.add(*at);
+            attempts.successes_in_a_row += 1;
+        }
+        self.endpoints.retain(|it| it.successes_in_a_row < RUN);
+    }
+
+    /// The entry for the outcome of `event`. When there are too many, it is counted with a similar one.
+    fn seen(&mut self, Event { line, cause: _, class, at }: &Event<'_>, cause: Cause) -> Option<&mut Seen> {
+        let [flags, details, reason, cluster] = [line.flags, line.details, line.reason, line.cluster].map(kept);
+        let outcome = Outcome::of(&Line { flags, details, reason, cluster, ..*line }, cause);
+        self.others.retain(|seen| seen.window.sum(self.last) > 0);
+        if let Some(index) = self.others.iter().position(|seen| seen.responses.outcome == outcome) {
             return self.others.get_mut(index);
         }
-        self.others.retain(|seen| seen.window.sum(at) > 0);
         let failed = cause.is_failure();
-        if self.others.iter().filter(|seen| seen.responses.failed == failed).count() >= OUTCOMES {
-            return self.others.iter_mut().rfind(|seen| seen.responses.failed == failed);
+        let alike = |seen: &Seen| seen.responses.failed == failed;
+        if self.others.iter().filter(|seen| alike(seen)).count() >= OUTCOMES {
+            let of = |is_it: &dyn Fn(Cause) -> bool| self.others.iter().rposition(|seen| is_it(seen.responses.cause()));
+            // An outcome of another effect would change the verdict.
+            if let Some(index) = of(&|other| other == cause).or_else(|| of(&|other| other.effect() == cause.effect())) {
+                return self.others.get_mut(index);
+            }
         }
-        let [flags, details, reason, cluster] = fields.map(str::to_owned);
-        let outcome = Outcome { status: line.status, flags, details, reason, cluster };
-        let responses = Responses { outcome, failed, route: kept(line.route).to_owned(), ..Responses::default() };
+        let route = kept(line.route).to_owned();
+        let responses = Responses { outcome, failed, route, first: *at, ..Responses::default() };
         self.others.reserve_exact(1);
-        self.others.push(Seen { responses, window: Window::default() });
+        self.others.push(Seen { responses, class: *class, window: Window::default() });
         self.others.last_mut()
     }
 
-    /// The requests as of `now`. Later failures don't extend a run, since the successes among them haven't arrived yet.
-    pub(super) fn read(&self, now: u64) -> RuleRequests {
-        let ago = |time: u64| now.saturating_sub(time);
-        let others = self.others.iter().map(|Seen { responses, window }| Responses {
-            count: window.sum(now),
-            last: ago(responses.last),
-            ..responses.clone()
+    /// The most frequent failure, if the last requests were an outage. Its times are not ages.
+    fn outage(&self, sampling: &Sampling, now: u64) -> Option<Responses> {
+        let counted = self.counted(sampling, now);
+        let is_sure = counted.sampling <= 1 || self.failures_since_success >= RUN as u64;
+        let is_outage = is_sure && RuleRequests { sampling: 1, ..counted }.health() == Health::Failing;
+        let failures = self.others.iter().filter(|seen| is_outage && seen.responses.failed);
+        let worst = failures.max_by_key(|seen| seen.window.sum(self.last));
+        worst.map(|seen| seen.responses.clone()).or_else(|| self.earlier_outage.clone())
+    }
+
+    /// The requests as of `now`.
+    pub(super) fn read(&self, sampling: &Sampling, now: u64) -> RuleRequests {
+        let counted = self.counted(sampling, now);
+        let is_recent = self.last + WINDOW > now;
+        if is_recent && counted.failed() + counted.succeeded > 0 {
+            return counted;
+        }
+        let outage = self.outage(sampling, now).map(|it| aged(&it, 0, now));
+        if is_recent {
+            return RuleRequests { outage, ..counted };
+        }
+        let RuleRequests { last_success, last_failures, rejected, failed_below_400, sampling, .. } = counted;
+        RuleRequests {
+            last_success,
+            last_failures,
+            rejected,
+            failed_below_400,
+            sampling,
+            outage,
+            ..RuleRequests::default()
+        }
+    }
+
+    /// The window that ends with the last request.
+    fn counted(&self, sampling: &Sampling, now: u64) -> RuleRequests {
+        let (end, ago) = (self.last, |time: u64| now.saturating_sub(time));
+        let estimate = |window: &Window, class: Class| sampling.estimate(window, class, end);
+        let others = self.others.iter().map(|it| aged(&it.responses, estimate(&it.window, it.class), now));
+        let classes = self.succeeded.iter().map(|(class, _)| *class).chain(self.others.iter().map(|it| it.class));
+        let is_connection = classes.into_iter().any(|it| matches!(it, Class::Connection | Class::FlaggedConnection));
+        let success = if is_connection { Class::Connection } else { Class::Success };
+        let endpoints = self.endpoints.iter().map(|it| EndpointAttempts {
+            address: it.address.clone(),
+            failed: it.failed.sum(end),
+            succeeded: estimate(&it.succeeded, success),
+            first: ago(it.first),
         });
         RuleRequests {
-            succeeded: self.succeeded.sum(now),
+            succeeded: self.succeeded.iter().map(|(class, window)| estimate(window, *class)).sum(),
             others: others.filter(|responses| responses.count > 0).collect(),
             last_success: self.last_success.map(ago),
             last_failures: self.last_failures.iter().copied().map(ago).collect(),
             successes_in_a_row: self.successes_in_a_row,
-            rejected: self.rejected,
+            rejected: self.rejected / 1000,
+            failed_below_400: self.failed_below_400 / 1000,
+            failures_since_success: self.failures_since_success,
+            streak: Streak { last: ago(self.streak.last), ..self.streak },
+            clients: self.clients,
+            sampling: sampling.factor(success, end, now),
+            retried: estimate(&self.retried, success),
+            endpoints: endpoints.collect(),
+            outage: None,
         }
     }
 }
 
+/// `responses` with `count`, and with ages as of `now` for its times.
+fn aged(responses: &Responses, count: u64, now: u64) -> Responses {
+    let (first, last) = (now.saturating_sub(responses.first), now.saturating_sub(responses.last));
+    Responses { count, first, last, ..responses.clone() }
+}
+
 #[cfg(test)]
 mod tests {
-    use gateway_shared::explain::facts::requests::Health;
-
     use super::*;
 
     fn add(tally: &mut Tally, text: &str, at: u64) {
         let line = Line::parse(text).unwrap();
-        tally.add(&line, Cause::of(&line), at);
+        tally.add(&Event { line, cause: Cause::of(&line), class: Class::of_request(&line), at }, &Sampling::default());
+    }
+
+    fn read(tally: &Tally, now: u64) -> RuleRequests {
+        tally.read(&Sampling::default(), now)
     }
 
     const GOOD: &str = "200 - 1 httproute/a/b/rule/0/match/0/* c 10.0.0.1:80 via_upstream -";
     const BAD: &str = "500 - 1 httproute/a/b/rule/0/match/0/* c 10.0.0.1:80 via_upstream -";
 
     #[test]
-    fn failures_count_for_the_window_and_no_longer() {
+    fn an_outage_outlasts_the_window_and_a_new_configuration_until_a_request_succeeds() {
         let mut tally = Tally::default();
         (0..6).for_each(|index| add(&mut tally, BAD, 100_000 + index));
-        assert_eq!([100_010, 124_000, 130_010].map(|now| tally.read(now).failed()), [6, 6, 0]);
-        assert_eq!(tally.read(130_010).health(), Health::Fine);
+        assert_eq!([100_010, 124_000, 130_010].map(|now| read(&tally, now).failed()), [6, 6, 0]);
+        assert_eq!(read(&tally, 900_005).outage.unwrap().last, 800_000);
+        tally.restart(&Sampling::default(), 900_000);
+        assert!(read(&tally, 900_010).outage.is_some());
+        add(&mut tally, GOOD, 900_020);
+        assert_eq!([900_030, 990_000].map(|now| read(&tally, now).outage), [None, None]);
+    }
+
+    #[test]
+    fn six_failures_after_many_successes_never_become_an_outage_in_silence() {
+        let mut tally = Tally::default();
+        (0..400).for_each(|index| add(&mut tally, GOOD, 100_000 + 10 * index));
+        (0..6).for_each(|index| add(&mut tally, BAD, 110_000 + index));
+        for now in (111_000..150_000).step_by(1000) {
+            let requests = read(&tally, now);
+            assert!(requests.health() != Health::Failing && requests.outage.is_none(), "at {now}");
+        }
     }
 
     #[test]
@@ -183,16 +341,16 @@ mod tests {
         for index in 3000..7000 {
             let now = 100_000 + 10 * index;
             add(&mut tally, BAD, now);
-            assert!(index < 3005 || tally.read(now).health() == Health::Failing, "after {index} requests");
+            assert!(index < 3020 || read(&tally, now).health() == Health::Failing, "after {index} requests");
         }
     }
 
     #[test]
     fn successes_that_arrive_late_keep_their_place() {
         let mut tally = Tally::default();
-        (0..6).for_each(|index| add(&mut tally, BAD, 100_100 + index));
+        (0..20).for_each(|index| add(&mut tally, BAD, 100_100 + index));
         (0..50).for_each(|index| add(&mut tally, GOOD, 100_000 + index));
-        assert_eq!(tally.read(100_200).health(), Health::Failing);
+        assert_eq!(read(&tally, 100_200).health(), Health::Failing);
     }
 
     #[test]
@@ -201,8 +359,9 @@ mod tests {
         for index in 0..100 {
             add(&mut tally, &format!("503 UF 1 r c 10.0.0.{index}:80 {index}{} -", "é".repeat(999)), 1000);
         }
-        let requests = tally.read(1000);
+        let requests = read(&tally, 1000);
         assert_eq!((requests.others.len(), requests.failed()), (OUTCOMES, 100));
+        assert_eq!(requests.endpoints.len(), FAILING_ENDPOINTS);
         assert!(
             requests.others.iter().all(|it| it.endpoints.len() <= ENDPOINTS && it.outcome.details.len() <= FIELD_BYTES)
         );

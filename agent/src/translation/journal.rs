@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_shared::explain::facts::requests::ObjectChange;
 use gateway_shared::explain::question::Kind;
 use gateway_shared::resources::Resources;
 use gateway_shared::trace::journey::Noted;
@@ -23,6 +24,10 @@ const PUBLICATIONS: usize = 32;
 
 /// How many objects are remembered; the least recently changed are evicted.
 const OBJECTS: usize = 10_000;
+
+/// For how long a change may explain a failure, in milliseconds, and how many such changes are reported.
+const RECENT: u64 = 60 * 60 * 1000;
+const RECENT_CHANGES: usize = 1_000;
 
 /// The journal. Clones share their content.
 #[derive(Clone, Debug)]
@@ -120,6 +125,23 @@ impl Journal {
             });
             (pages.since, noted.collect())
         })
+    }
+
+    /// The latest changes within the last hour, the newest first.
+    pub fn recent_changes(&self, now: SystemTime) -> Vec<ObjectChange> {
+        let now = milliseconds(now);
+        let mut recent: Vec<ObjectChange> = self.with(|pages| {
+            let all = pages
+                .objects
+                .iter()
+                .flat_map(|(id, changes)| changes.iter().map(move |it| (id, now.saturating_sub(it.translated))));
+            all.filter(|(_, age)| *age < RECENT)
+                .map(|((kind, key), age)| ObjectChange { kind: *kind, key: key.clone(), age })
+                .collect()
+        });
+        recent.sort_by_key(|change| change.age);
+        recent.truncate(RECENT_CHANGES);
+        recent
     }
 
     fn with<T>(&self, work: impl FnOnce(&mut Pages) -> T) -> T {

@@ -1,13 +1,14 @@
 //! One gRPC stream: drives a [`Stream`] from requests, snapshots and timers, and updates its ledger entry and the
 //! metrics.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use envoy_types::pb::envoy::config::core::v3::Node;
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DiscoveryRequest};
+use gateway_shared::xds::request_log::{Class, TOKEN_BUCKET_TYPE_URL};
 use gateway_shared::xds::table::ResourceType;
 use tokio::sync::{mpsc, watch};
 use tokio_stream::{Stream as AsyncStream, StreamExt};
@@ -20,6 +21,7 @@ use super::grpc::Outgoing;
 use super::ledger::{HeldBack, Ledger, RejectedResource, Rejection, Sent, StreamEntry};
 use super::metrics::XdsMetrics;
 use super::node::NodeIdentity;
+use super::token_buckets;
 use crate::program::waiting::{about, sleep_until};
 use crate::xds::protocol::hold::Hold;
 use crate::xds::protocol::stream::{Behaviour, Dialect, Event, Stream};
@@ -36,6 +38,8 @@ pub(super) trait Request: prost::Message + Default + 'static {
     fn type_url(&self) -> &str;
     /// Applies the request to the state machine.
     fn apply(&self, stream: &mut Stream, kind: ResourceType, now: Instant) -> Option<Event>;
+    /// The encoded response, if it asks for token buckets.
+    fn token_buckets(&self) -> Option<Vec<u8>>;
 }
 
 impl Request for DeltaDiscoveryRequest {
@@ -52,6 +56,10 @@ impl Request for DeltaDiscoveryRequest {
     fn apply(&self, stream: &mut Stream, kind: ResourceType, now: Instant) -> Option<Event> {
         delta::on_request(stream, kind, self, now)
     }
+
+    fn token_buckets(&self) -> Option<Vec<u8>> {
+        token_buckets::delta(self)
+    }
 }
 
 impl Request for DiscoveryRequest {
@@ -67,6 +75,10 @@ impl Request for DiscoveryRequest {
 
     fn apply(&self, stream: &mut Stream, kind: ResourceType, now: Instant) -> Option<Event> {
         sotw::on_request(stream, kind, self, now)
+    }
+
+    fn token_buckets(&self) -> Option<Vec<u8>> {
+        token_buckets::sotw(self)
     }
 }
 
@@ -191,6 +203,8 @@ struct Session<R> {
     held: Vec<(ResourceType, HeldBack)>,
     /// The types of which the ledger shows a rejection.
     rejecting: BTreeSet<ResourceType>,
+    /// The responses with token buckets that are still to be sent. Listeners wait for them.
+    token_buckets: VecDeque<Vec<u8>>,
     request: std::marker::PhantomData<R>,
 }
 
@@ -210,11 +224,18 @@ impl<R: Request> Session<R> {
             opened: Instant::now(),
             held: Vec::new(),
             rejecting: BTreeSet::new(),
+            token_buckets: VecDeque::new(),
             request: std::marker::PhantomData,
         }
     }
 
     fn on_request(&mut self, request: &R) -> Result<(), Status> {
+        if self.only.is_none() && request.type_url() == TOKEN_BUCKET_TYPE_URL {
+            self.token_buckets.extend(request.token_buckets());
+            // A client that doesn't read can't make the queue grow.
+            self.token_buckets.drain(..self.token_buckets.len().saturating_sub(4 * Class::ALL.len()));
+            return Ok(());
+        }
         let Some(kind) = self.kind(request.type_url())? else { return Ok(()) };
         let event = request.apply(&mut self.stream, kind, Instant::now());
         let at = SystemTime::now();
@@ -296,6 +317,9 @@ impl<R: Request> Session<R> {
     }
 
     fn next(&mut self) -> Option<Outgoing> {
+        if let Some(response) = self.token_buckets.pop_front() {
+            return Pieces::encoded(&response, R::DIALECT).map(|pieces| Ok(Box::new(pieces)));
+        }
         let push = self.stream.poll(Instant::now())?;
         let subscribed = self.stream.subscribed(push.kind).unwrap_or(0);
         let sent = Sent { version: push.version_info.clone(), nonce: push.nonce.clone(), at: SystemTime::now() };
@@ -317,6 +341,7 @@ impl<R: Request> Session<R> {
         for kind in ResourceType::ALL {
             if let Some(version) = stream.settled(kind) {
                 self.page.of(kind, |page| {
+                    page.is_unsettled = false;
                     if page.acknowledged.as_ref().is_none_or(|known| known.version != version) {
                         page.acknowledge(version, SystemTime::now());
                     }

@@ -128,6 +128,11 @@ pub(super) fn objects(words: &[String], scope: &Scope, live: &Live<'_>) -> Resul
     }
 }
 
+/// The rows of the objects that `words` and `scope` select, with their live verdict.
+pub(super) fn verdicts(words: &[String], scope: &Scope, live: &Live<'_>) -> Result<Vec<Row>, Failure> {
+    Ok(live.status(request(&filter(words, scope, Some(live))?, scope))?.items)
+}
+
 /// The objects that `filter` names, as API targets.
 pub(super) fn asked_for(filter: &Filter) -> Vec<proto::Target> {
     filter.objects.iter().map(|(kind, name)| target(*kind, "", name.as_deref())).collect()

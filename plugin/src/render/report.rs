@@ -95,7 +95,7 @@ fn mark(layer: &Layer) -> Mark {
 
 /// One layer: its summary line, followed by any evidence and findings.
 fn layer(text: &mut String, layer: &Layer, report: &Report, style: &Style, wide: bool) {
-    let Layer { name, verdict: _, summary, evidence, findings } = layer;
+    let Layer { name, verdict: _, summary, evidence, findings, stages } = layer;
     let mark = mark(layer);
     let head = format!("{} {:<width$}", style.painted_sign(mark), name.label(), width = TEXT - 2);
     let columns = if wide { usize::MAX } else { style.width.saturating_sub(TEXT) };
@@ -103,6 +103,12 @@ fn layer(text: &mut String, layer: &Layer, report: &Report, style: &Style, wide:
     for (index, line) in wrap(summary, columns).iter().enumerate() {
         let before = if index == 0 { head.clone() } else { " ".repeat(TEXT) };
         push_line(text, &format!("{before}{}", faint(line)));
+    }
+    for one in stages {
+        match one.listener.as_str() {
+            "" => labelled(text, "recent", &one.text(), None, columns, style),
+            name => labelled(text, "listener", &format!("{name}, {}", one.text()), None, columns, style),
+        }
     }
     for Fact { label, text: said } in evidence {
         labelled(text, label, said, None, columns, style);

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use gateway_api::config::{Config, RateLimitService};
 use gateway_api::extension_server::ExtensionServer;
 
-/// Settings that are the same for every fleet.
+use crate::table::Resource;
+
+/// Settings that don't come from the IR.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Options {
     /// The namespace the agent runs in; the services Envoy calls are there.
@@ -25,6 +27,10 @@ pub struct Options {
     pub dynamic_resolver_protection: bool,
     /// Whether proxies report the outcome of each request to the agent.
     pub request_log: bool,
+    /// The cluster for that log, which depends on the fleet. Without one, the log shares the bootstrap's `xds_cluster`.
+    pub log_cluster: Option<Arc<Resource>>,
+    /// Whether the fleet's Envoy is older than the oldest supported one, and may lack the request log's token buckets.
+    pub is_envoy_outdated: bool,
     /// The extension servers whose hooks are called, in order.
     pub extension_servers: Arc<[ExtensionServer]>,
 }
@@ -46,6 +52,8 @@ impl From<&Config> for Options {
             module_server: config.module_server,
             dynamic_resolver_protection: config.dynamic_resolver_protection,
             request_log: config.request_log,
+            log_cluster: None,
+            is_envoy_outdated: false,
             extension_servers: Arc::clone(&config.extension_servers),
         }
     }

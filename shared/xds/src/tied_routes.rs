@@ -19,6 +19,7 @@ use super::message::pb::hcm::{HttpConnectionManager, HttpFilter};
 use super::message::pb::listener::filter::ConfigType;
 use super::message::pb::listener::{Filter, Listener};
 use super::table::{Resource, ResourceType, Table};
+use super::telemetry::request_log;
 
 /// The separator between a route configuration's name and the filter hash. Object names can't contain it.
 const BEFORE_MARK: char = '~';
@@ -27,9 +28,23 @@ const BEFORE_MARK: char = '~';
 #[derive(Debug, Default)]
 pub(super) struct Additions {
     /// More access logs.
-    pub(super) logs: Vec<AccessLog>,
+    logs: Vec<AccessLog>,
+    /// More access logs for the TCP listeners that serve routes.
+    listener_logs: Vec<AccessLog>,
     /// By route configuration: a filter that runs before all others.
     pub(super) first_filters: BTreeMap<String, HttpFilter>,
+}
+
+impl Additions {
+    /// Adds the access logs that report requests and connections to the agent.
+    pub(super) fn add_request_log(&mut self, is_envoy_outdated: bool, cluster: &str) {
+        if is_envoy_outdated {
+            self.logs.extend(request_log::unlimited_request_logs(cluster));
+        } else {
+            self.logs.extend(request_log::request_logs(cluster));
+            self.listener_logs.extend(request_log::connection_logs(cluster));
+        }
+    }
 }
 
 /// A route configuration's name without the filter hash, as Envoy Gateway names it.
@@ -66,7 +81,12 @@ fn rename(table: &mut Table, additions: &Additions, new_name: NewName) {
         let chains = listener.filter_chains.iter_mut().chain(&mut listener.default_filter_chain);
         let filters = chains.flat_map(|chain| &mut chain.filters);
         let names = filters.filter_map(|filter| rename_reference(filter, additions, new_name)).collect::<Vec<_>>();
-        if names.is_empty() {
+        let is_logged = listener.udp_listener_config.is_none()
+            && !additions.listener_logs.is_empty()
+            && (!names.is_empty() || proxies_tcp(&listener));
+        if is_logged {
+            listener.access_log.extend_from_slice(&additions.listener_logs);
+        } else if names.is_empty() {
             continue;
         }
         for (old, new) in names {
@@ -85,6 +105,11 @@ fn rename(table: &mut Table, additions: &Additions, new_name: NewName) {
             configurations.insert(Arc::new(Resource { name: name.into(), ..Resource::clone(&configuration) }));
         }
     }
+}
+
+fn proxies_tcp(listener: &Listener) -> bool {
+    let mut filters = listener.filter_chains.iter().flat_map(|chain| &chain.filters);
+    filters.any(|filter| filter.name == "envoy.filters.network.tcp_proxy")
 }
 
 /// Renames the route configuration that a connection manager refers to, and returns the old and new names; `None` for

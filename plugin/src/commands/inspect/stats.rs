@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use gateway_shared::explain::report::Subject;
 use gateway_shared::inspect::traffic::{Sample, Traffic};
@@ -13,13 +13,16 @@ use crate::args::inspect::stats::Stats;
 use crate::args::output::{Document, Format};
 use crate::args::selection::Scope;
 use crate::client::Live;
-use crate::commands::status::objects;
+use crate::commands::status::{objects, verdicts};
 use crate::exit::{Exit, Failure, Outcome};
 use crate::render::inspect::traffic::{History, table};
 use crate::render::printer::Printer;
 
 /// How often proxies are sampled. Each sample is one point in the charts.
 const EVERY: Duration = Duration::from_secs(1);
+
+/// For how long `--watch` shows the same verdicts.
+const JUDGED_EVERY: Duration = Duration::from_secs(5);
 
 /// How many points a chart has at most.
 const POINTS: usize = 12;
@@ -58,7 +61,7 @@ pub fn run(asked: &Stats, printer: &mut Printer<'_>) -> Outcome {
     let every = EVERY.max(*period / u32::try_from(POINTS).unwrap_or(u32::MAX));
     let looks = usize::try_from(period.as_millis().div_ceil(every.as_millis())).unwrap_or(usize::MAX).max(1);
     let mut samples: VecDeque<Sample> = VecDeque::new();
-    let mut exit = None;
+    let (mut exit, mut judged) = (None, None);
     if !watch && printer.style.table_width.is_some() {
         printer.note(&format!("measuring for {} s …", period.as_secs().max(1)));
     }
@@ -77,6 +80,12 @@ pub fn run(asked: &Stats, printer: &mut Printer<'_>) -> Outcome {
         }
         let (Some(first), Some(last)) = (samples.front(), samples.back()) else { return Ok(ControlFlow::Continue(())) };
         let mut traffic = Traffic::between(first, last);
+        let (at, rows) = match judged.take().filter(|(at, _): &(Instant, _)| at.elapsed() < JUDGED_EVERY) {
+            Some(known) => known,
+            None => (Instant::now(), verdicts(object, if target.is_some() { scope } else { &anywhere }, &live)?),
+        };
+        traffic.judge(&rows);
+        judged = Some((at, rows));
         keep(&mut traffic, None, is_in_scope);
         let steps = samples.iter().zip(samples.iter().skip(1)).map(|(before, after)| Traffic::between(before, after));
         exit = Some(print(&traffic, &steps.collect::<Vec<_>>(), *output, *watch, printer)?);
@@ -124,6 +133,7 @@ fn print(
         Format::Yaml => printer.document(Document::Yaml, traffic)?,
         Format::Name => printer.names(traffic.flows().map(|flow| &flow.place.object))?,
     }
-    let nobody_counts = traffic.flows().next().is_none() && !traffic.unknown.is_empty();
+    let nobody_counts =
+        traffic.flows().all(|flow| flow.count == 0) && traffic.milliseconds == 0 && !traffic.unknown.is_empty();
     Ok(if nobody_counts { Exit::Undetermined } else { Exit::Fine })
 }

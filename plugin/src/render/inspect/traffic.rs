@@ -6,7 +6,8 @@ use comfy_table::Cell;
 use gateway_shared::inspect::traffic::{Flow, Latency, Place, Traffic, Unit, share};
 
 use super::resources::silent;
-use crate::render::style::{Mark, Style};
+use crate::render::status::mark;
+use crate::render::style::Style;
 use crate::render::table::{state, table as rows};
 
 /// The traffic count of each place per equal time step, oldest first.
@@ -32,26 +33,33 @@ impl History {
 /// The stats as a table: Gateways, Routes, then backends, each with errors first. Proxies that didn't respond are
 /// listed below.
 pub fn table(traffic: &Traffic, history: &History, style: &Style, wide: bool) -> String {
-    let mut header = vec!["OBJECT", "RATE", "ERRORS", "P50", "P99", "TREND"];
+    let mut header = vec!["OBJECT", "STATE", "RATE", "ERRORS", "P50", "P99", "TREND"];
     if wide {
-        header = vec!["OBJECT", "COUNT", "RATE", "ERRORS", "4XX", "P50", "P90", "P99", "TREND"];
+        header = vec!["OBJECT", "STATE", "COUNT", "RATE", "ERRORS", "4XX", "P50", "P90", "P99", "TREND"];
     }
     let sections = [&traffic.gateways, &traffic.routes, &traffic.backends];
     let sorted = sections.into_iter().flat_map(|flows| {
         let mut flows: Vec<&Flow> = flows.iter().collect();
         // The sort is stable, so rows otherwise keep their order by place between refreshes.
-        flows.sort_by_key(|flow| flow.errors == 0);
+        flows.sort_by_key(|flow| (flow.why.is_none(), flow.errors == 0));
         flows
     });
     let mut text = String::new();
     if traffic.flows().next().is_some() {
         text = rows(header, sorted.map(|flow| cells(flow, history, style, wide)), style, wide);
     }
+    let mut problems: Vec<String> =
+        traffic.flows().filter_map(|flow| Some(format!("{}: {}\n", flow.place.object, flow.why.as_ref()?))).collect();
+    problems.dedup();
+    if !problems.is_empty() {
+        text = format!("{text}\n{}", problems.concat());
+    }
     text + &silent(&traffic.unknown, style)
 }
 
 fn cells(flow: &Flow, history: &History, style: &Style, wide: bool) -> Vec<Cell> {
-    let Flow { place, unit, count, per_second, client_errors, errors, latency } = flow;
+    let Flow { place, unit, count, per_second, client_errors, errors, latency, state: verdict, why: _ } = flow;
+    let verdict = verdict.map_or_else(|| Cell::new(""), |it| state(mark(it), it.name(), style));
     let unit = match unit {
         Unit::Requests => "",
         Unit::Connections => " conn",
@@ -60,9 +68,9 @@ fn cells(flow: &Flow, history: &History, style: &Style, wide: bool) -> Vec<Cell>
     let time =
         |pick: fn(&Latency) -> u64| Cell::new(latency.as_ref().map(|it| milliseconds(pick(it))).unwrap_or_default());
     let failing = match (*count, *errors) {
-        (0, 0) => state(Mark::NotReached, "idle", style),
-        (_, 0) => state(Mark::Yes, "none", style),
-        (count, errors) => state(Mark::No, &share(errors, count), style),
+        (0, 0) => Cell::new("idle"),
+        (_, 0) => Cell::new("none"),
+        (count, errors) => Cell::new(share(errors, count)),
     };
     let rate = Cell::new(format!("{}{unit}/s", decimal(*per_second)));
     let course = Cell::new(history.0.get(place).map(|counts| chart(counts, style)).unwrap_or_default());
@@ -72,6 +80,7 @@ fn cells(flow: &Flow, history: &History, style: &Style, wide: bool) -> Vec<Cell>
         let (count, refused) = (Cell::new(count), Cell::new(refused));
         return vec![
             place,
+            verdict,
             count,
             rate,
             failing,
@@ -82,7 +91,7 @@ fn cells(flow: &Flow, history: &History, style: &Style, wide: bool) -> Vec<Cell>
             course,
         ];
     }
-    vec![place, rate, failing, time(|it| it.p50), time(|it| it.p99), course]
+    vec![place, verdict, rate, failing, time(|it| it.p50), time(|it| it.p99), course]
 }
 
 /// `12`, `0.4`.
@@ -114,12 +123,14 @@ fn chart(counts: &[u64], style: &Style) -> String {
 #[cfg(test)]
 mod tests {
     use gateway_shared::explain::report::Subject;
+    use gateway_shared::explain::status::State;
     use gateway_shared::inspect::traffic::Silent;
 
     use super::*;
     use crate::render::snapshots::{check, check_wide, documents};
 
     fn flow(kind: &str, namespace: &str, name: &str, port: Option<&str>, [count, errors]: [u64; 2]) -> Flow {
+        let kind_is_judged = kind != "Service";
         let (kind, namespace, name) = (kind.to_owned(), namespace.to_owned(), name.to_owned());
         let object = Subject { kind, namespace, name, generation: None, origin: None };
         Flow {
@@ -130,6 +141,8 @@ mod tests {
             client_errors: count / 4,
             errors,
             latency: (count > 0).then_some(Latency { p50: 4, p90: 76, p99: 1_280 }),
+            state: (kind_is_judged).then_some(if errors == 0 { State::Serving } else { State::Warning }),
+            why: (kind_is_judged && errors > 0).then(|| "12 % of recent requests got 500 (EGX-5108)".to_owned()),
         }
     }
 

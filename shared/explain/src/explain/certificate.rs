@@ -25,6 +25,12 @@ pub fn in_pem(text: &[u8]) -> Vec<Certificate> {
     blocks.filter_map(|block| certificate(&block.contents)).collect()
 }
 
+/// Whether the first certificate of a PEM file is its own issuer.
+pub fn is_self_signed(text: &[u8]) -> bool {
+    let first = Pem::iter_from_buffer(text).filter_map(Result::ok).find(|block| block.label == "CERTIFICATE");
+    first.is_some_and(|block| block.parse_x509().is_ok_and(|it| it.subject() == it.issuer()))
+}
+
 /// The certificate in `der`.
 pub fn certificate(der: &[u8]) -> Option<Certificate> {
     let (_, certificate) = X509Certificate::from_der(der).ok()?;

@@ -7,6 +7,7 @@ pub mod certificate;
 pub mod checked;
 pub(crate) mod checks;
 pub mod direct;
+pub mod distribution;
 pub mod extension_kind;
 pub mod facts;
 pub mod filter;
@@ -14,6 +15,7 @@ pub mod findings;
 pub mod fix;
 pub mod graph;
 pub mod layers;
+pub(crate) mod narrowed;
 pub mod proxies;
 pub mod question;
 pub mod report;
@@ -25,7 +27,7 @@ pub mod words;
 
 use facts::Facts;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
+use gateway_translate::decision::{ParentDecision, ParentOutcome};
 use gateway_translate::engine::assembly::RouteId;
 use question::{Kind, Question};
 use report::{Became, Layer, Report};
@@ -55,17 +57,6 @@ pub fn layers(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> Vec<Layer> {
         Some(layers) => subjects::at_the_source(facts, &subject, layers),
         None => subjects::missing::layers(facts, kind, &subject),
     }
-}
-
-/// The layers of a Route as if it were attached to one listener only.
-pub(crate) fn at_listener(facts: &Facts<'_>, route: &RouteFragment, ir_key: &str, listener: &str) -> Vec<Layer> {
-    let narrowed = route.parents.iter().find_map(|parent| {
-        let mut parent = parent.clone();
-        let ParentOutcome::Ours { ir_key: key, listeners, .. } = &mut parent.outcome else { return None };
-        listeners.retain(|it| **key == *ir_key && *it.ir_name == *listener);
-        (!listeners.is_empty()).then_some(parent)
-    });
-    narrowed.map(|parent| subjects::route::layers(facts, route, &[&parent])).unwrap_or_default()
 }
 
 /// The names of the Envoy resources generated from a Route.

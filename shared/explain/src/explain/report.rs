@@ -5,6 +5,7 @@
 use gateway_api::kubernetes::metadata::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::distribution::Distribution;
 use super::fix::Fix;
 pub use super::subject::Subject;
 
@@ -148,6 +149,8 @@ pub struct Layer {
     pub evidence: Vec<Fact>,
     /// The reasons for a `no`, worst first, or the warnings that accompany a `yes`.
     pub findings: Vec<Finding>,
+    /// In the traffic layer: the stages at which recent connections and requests stopped.
+    pub stages: Vec<Distribution>,
 }
 
 /// The summary for an object that nothing refers to.
@@ -164,18 +167,19 @@ impl Layer {
 
     /// A layer where all is well.
     pub fn yes(name: LayerName, summary: impl Into<String>) -> Self {
-        Self { name, verdict: Verdict::Yes, summary: summary.into(), evidence: Vec::new(), findings: Vec::new() }
+        let (evidence, findings, stages) = Default::default();
+        Self { name, verdict: Verdict::Yes, summary: summary.into(), evidence, findings, stages }
     }
 
     /// A layer that is broken.
     pub fn no(name: LayerName, summary: impl Into<String>, findings: Vec<Finding>) -> Self {
-        Self { name, verdict: Verdict::No, summary: summary.into(), evidence: Vec::new(), findings }
+        Self { verdict: Verdict::No, findings, ..Self::yes(name, summary) }
     }
 
     /// A layer whose verdict is unknown because of `reason`.
     pub fn unknown(name: LayerName, reason: &str) -> Self {
         let summary = format!("unknown, because {reason}");
-        Self { name, verdict: Verdict::Unknown, summary, evidence: Vec::new(), findings: Vec::new() }
+        Self { verdict: Verdict::Unknown, ..Self::yes(name, summary) }
     }
 
     /// The layers after the attachment, for an object that has no effect.
@@ -196,7 +200,7 @@ impl Layer {
     /// A layer that follows a broken one.
     pub fn not_reached(name: LayerName) -> Self {
         let summary = "not reached (use --all)".to_owned();
-        Self { name, verdict: Verdict::NotReached, summary, evidence: Vec::new(), findings: Vec::new() }
+        Self { verdict: Verdict::NotReached, ..Self::yes(name, summary) }
     }
 
     /// Whether its verdict is `yes` but it has a warning.

@@ -1,10 +1,11 @@
 //! Traffic statistics: the proxies' counters since they started, and the difference between two samples.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::explain::report::{API_VERSION, Subject};
+use crate::explain::report::{API_VERSION, LayerName, Subject};
+use crate::explain::status::{Row, State};
 
 /// The proxies' counters since each started. Two samples make a [`Traffic`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -159,6 +160,10 @@ pub struct Flow {
     pub errors: u64,
     /// Response latency; absent if not known (yet), since Envoy flushes histograms every five seconds.
     pub latency: Option<Latency>,
+    /// The state of a Gateway or Route, as `status` shows it.
+    pub state: Option<State>,
+    /// Why it isn't serving as it should, with the finding's code.
+    pub why: Option<String>,
 }
 
 /// What is counted at a place.
@@ -256,6 +261,30 @@ impl Traffic {
         traffic
     }
 
+    /// Gives each Gateway and Route the worst state of its `rows`. One whose traffic has a problem is listed even if
+    /// nothing of it was counted, as when every handshake fails.
+    pub fn judge(&mut self, rows: &[Row]) {
+        let identity = |it: &Subject| (it.kind.clone(), it.namespace.clone(), it.name.clone());
+        let mut worst: BTreeMap<_, &Row> = BTreeMap::new();
+        for row in rows.iter().filter(|row| row.object.kind == "Gateway" || row.object.kind.ends_with("Route")) {
+            let known = worst.entry(identity(&row.object)).or_insert(row);
+            *known = std::cmp::min_by_key(*known, row, |it| it.state);
+        }
+        let counted: BTreeSet<_> = self.flows().map(|flow| identity(&flow.place.object)).collect();
+        let has_problem = |row: &Row| row.layer == Some(LayerName::Warming) && row.state <= State::Warning;
+        for (_, row) in worst.iter().filter(|(object, row)| !counted.contains(*object) && has_problem(row)) {
+            let place = Place { object: Subject { generation: None, ..row.object.clone() }, port: None };
+            let flows = if row.object.kind == "Gateway" { &mut self.gateways } else { &mut self.routes };
+            flows.push(Flow::new(place, Unit::of(&row.object), &Counts::default(), self.milliseconds));
+        }
+        for flow in self.gateways.iter_mut().chain(&mut self.routes) {
+            let Some(row) = worst.get(&identity(&flow.place.object)) else { continue };
+            let code = row.code.as_ref().map(|code| format!(" ({code})")).unwrap_or_default();
+            (flow.state, flow.why) =
+                (Some(row.state), (row.state <= State::Unknown).then(|| format!("{}{code}", row.why)));
+        }
+    }
+
     /// Every flow: of Gateways, then of Routes, then of backends.
     pub fn flows(&self) -> impl Iterator<Item = &Flow> {
         self.gateways.iter().chain(&self.routes).chain(&self.backends)
@@ -277,6 +306,8 @@ impl Flow {
             client_errors: counts.refused,
             errors: counts.failed,
             latency,
+            state: None,
+            why: None,
         }
     }
 }

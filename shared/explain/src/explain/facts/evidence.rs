@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::counters::Counters;
 use super::origins::Identity;
-use super::requests::{Probe, RecentRequests};
+use super::requests::{ObjectChange, Probe, RecentRequests};
 
 /// Something that may not be known.
 #[derive(Clone, Debug, PartialEq)]
@@ -40,6 +40,8 @@ pub struct LiveEvidence {
     pub requests: Option<RecentRequests>,
     /// Why `requests` may lack some: the agent replicas that didn't respond, one sentence each.
     pub request_gaps: Vec<String>,
+    /// The latest changes of objects, if any request has failed.
+    pub changes: Vec<ObjectChange>,
     /// What the agent found at failing endpoints, by address.
     pub probes: BTreeMap<String, Probe>,
     /// The time of the query, in seconds since 1970.

@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use evidence::{FleetEvidence, InfraFacts, Known, LiveEvidence};
+use evidence::{AdminFacts, FleetEvidence, InfraFacts, Known, LiveEvidence};
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey, ObjectMeta, manifest};
 use gateway_api::raw_object::{RawObject, of_extension_key};
@@ -59,12 +59,16 @@ pub struct Facts<'a> {
     mentions: OnceCell<AllMentions>,
     /// The findings about traffic. Computed on first use.
     pub(super) symptoms: OnceCell<traffic::Symptoms>,
+    /// The traffic of listeners. Computed on first use.
+    pub(super) listener_traffic: OnceCell<Vec<traffic::ListenerTraffic>>,
     /// The clusters of the services that each policy names, by fleet. Computed on first use.
     pub(super) policy_services: OnceCell<traffic::PolicyClusters>,
     /// The findings of each SecurityPolicy. Computed on first use.
     pub(super) security_findings: OnceCell<BTreeMap<Subject, Vec<Finding>>>,
     /// By listener: the indexes of its routes for each hostname. Filled on first use.
     pub(super) routes_by_host: RefCell<BTreeMap<String, RoutesByHost>>,
+    /// By proxy: what blocks its start, and the fix. Filled on first use.
+    pub(super) blocked_starts: RefCell<BTreeMap<String, (String, &'static str)>>,
     /// Which objects suggestions may name.
     nameable: Nameable,
 }
@@ -83,9 +87,11 @@ impl<'a> Facts<'a> {
             usages: RefCell::new(BTreeMap::new()),
             mentions: OnceCell::new(),
             symptoms: OnceCell::new(),
+            listener_traffic: OnceCell::new(),
             policy_services: OnceCell::new(),
             security_findings: OnceCell::new(),
             routes_by_host: RefCell::new(BTreeMap::new()),
+            blocked_starts: RefCell::new(BTreeMap::new()),
             nameable: Nameable::Everything,
         }
     }
@@ -192,6 +198,16 @@ impl<'a> Facts<'a> {
         let is_settled = |proxy: &evidence::ProxyFacts| proxy.connected_seconds >= requests::WINDOW_SECONDS;
         all.range(first..).next().is_some_and(|(id, _)| id.ir_key == *ir_key)
             || matches!(self.fleet(ir_key).map(|fleet| &fleet.proxies), Ok(Known::Is(all)) if all.iter().all(is_settled))
+    }
+
+    /// The admin data of the connected proxies of a fleet that responded.
+    pub(crate) fn admins(&self, ir_key: &str) -> Vec<&'a AdminFacts> {
+        let Ok(Known::Is(proxies)) = self.fleet(ir_key).map(|fleet| &fleet.proxies) else { return Vec::new() };
+        let admin = |proxy: &'a evidence::ProxyFacts| match &proxy.admin {
+            Some(Known::Is(admin)) if proxy.connected => Some(admin),
+            _ => None,
+        };
+        proxies.iter().filter_map(admin).collect()
     }
 
     /// The infrastructure state of one fleet, if known.

@@ -1,10 +1,11 @@
-//! The findings about the traffic of Routes, kept so that each object that they concern can report them.
+//! The findings about the traffic of Routes and listeners, kept so that each object that they concern can report them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_translate::engine::assembly::RouteId;
 
+use crate::explain::distribution::Distribution;
 use crate::explain::report::{Finding, Subject};
 
 /// The findings of each Route.
@@ -25,4 +26,20 @@ pub(crate) struct Symptom {
     /// Whether nearly all requests to the rule fail. The Route as a whole may still serve.
     pub(crate) stops_rule: bool,
     pub(crate) finding: Finding,
+}
+
+/// What arrived at one listener, or at several whose traffic Envoy can't tell apart.
+#[derive(Clone, Debug)]
+pub(crate) struct ListenerTraffic {
+    pub(crate) ir_key: Arc<str>,
+    /// The IR names of the listeners.
+    pub(crate) listeners: Vec<Arc<str>>,
+    /// Their Gateways and ListenerSets.
+    pub(crate) parents: Vec<Subject>,
+    /// The names that the Envoy listener of their port may have.
+    pub(crate) envoy_names: Vec<String>,
+    /// Whether anything has reached a Route.
+    pub(crate) reaches_routes: bool,
+    pub(crate) distributions: Vec<Distribution>,
+    pub(crate) findings: Vec<Finding>,
 }

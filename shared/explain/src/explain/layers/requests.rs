@@ -1,23 +1,33 @@
-//! The part of layer 5 that recent requests decide: which findings about traffic concern an object.
+//! The part of layer 5 that recent traffic decides: which counts and findings concern an object.
 
-use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use std::sync::Arc;
+
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_translate::decision::RouteKind;
 use gateway_translate::engine::assembly::RouteId;
 
+use crate::explain::distribution::Distribution;
 use crate::explain::facts::Facts;
+use crate::explain::facts::counters::Period;
 use crate::explain::facts::provenance::{Pieces, Provenance};
-use crate::explain::facts::requests::{RuleId, RuleRequests, WINDOW_SECONDS};
-use crate::explain::facts::traffic::Symptom;
+use crate::explain::facts::requests::{RuleId, RuleRequests};
+use crate::explain::facts::traffic::{ListenerTraffic, Symptom};
 use crate::explain::findings as catalogue;
 use crate::explain::question::Kind;
 use crate::explain::report::{Finding, Severity, Subject};
 use crate::explain::traffic::findings::{requests_of, symptoms};
-use crate::explain::traffic::request_headers;
-use crate::explain::words::{age, count};
+use crate::explain::traffic::health::{NOTABLE, is_share};
+use crate::explain::traffic::layer4::{tcp, udp};
+use crate::explain::traffic::{listeners, stages};
+use crate::explain::words::count;
 
-/// The Route that `subject` is, if it is an HTTPRoute or a GRPCRoute.
+/// The Route that `subject` is.
 fn route(subject: &Subject) -> Option<RouteId> {
-    let kind = Kind::parse(&subject.kind)?.route().filter(|kind| kind.is_http())?;
-    Some(RouteId { kind, key: ObjectKey::new(&subject.namespace, &subject.name) })
+    Some(RouteId { kind: Kind::parse(&subject.kind)?.route()?, key: ObjectKey::new(&subject.namespace, &subject.name) })
+}
+
+fn is_same(one: &Subject, other: &Subject) -> bool {
+    (&one.kind, &one.namespace, &one.name) == (&other.kind, &other.namespace, &other.name)
 }
 
 /// Whether `pieces`, which may be those of one rule or one backend of a Route, include what `symptom` is about.
@@ -27,67 +37,113 @@ fn includes(pieces: &Pieces, symptom: &Symptom) -> bool {
     rules.peek().is_none() || rules.any(|rule| rule == symptom.rule)
 }
 
+/// The traffic of the listeners that `subject` has or, for a Route that nothing reaches, is attached to.
+fn listener_traffic<'f>(facts: &'f Facts<'_>, subject: &Subject, provenance: &Provenance) -> Vec<&'f ListenerTraffic> {
+    let is_on_port = |it: &&ListenerTraffic| {
+        provenance
+            .get(&it.ir_key)
+            .is_some_and(|pieces| it.envoy_names.iter().any(|name| pieces.listeners.contains(name)))
+    };
+    let all = listeners::all(facts).iter().filter(is_on_port);
+    let Some(id) = route(subject) else {
+        // Merged Gateways share their proxies.
+        let is_parent = ["Gateway", "ListenerSet"].contains(&subject.kind.as_str());
+        return all.filter(|it| !is_parent || it.parents.iter().any(|parent| is_same(parent, subject))).collect();
+    };
+    let parents = facts.outcome.translation.routes.get(&id).into_iter().flat_map(|route| &route.parents);
+    let attached: Vec<&Arc<str>> = parents.flat_map(|it| it.attachments()).map(|(it, ..)| &it.ir_name).collect();
+    let is_idle = |ir_key| requests_of(facts, ir_key, &id).all(|(_, it)| it.total() == 0);
+    all.filter(|it| !it.reaches_routes && is_idle(&it.ir_key) && it.listeners.iter().any(|it| attached.contains(&it)))
+        .collect()
+}
+
 /// The findings about the traffic of `subject`.
 pub(super) fn findings(facts: &Facts<'_>, subject: &Subject, provenance: &Provenance, is_parent: bool) -> Vec<Finding> {
     let all = symptoms(facts);
+    let of_listeners =
+        listener_traffic(facts, subject, provenance).into_iter().flat_map(|it| it.findings.iter().cloned());
     if let Some(route) = route(subject) {
         let is_meant = |it: &&Symptom| provenance.get(&it.ir_key).is_some_and(|pieces| includes(pieces, it));
-        return all.get(&route).into_iter().flatten().filter(is_meant).map(|it| it.finding.clone()).collect();
+        let own = all.get(&route).into_iter().flatten().filter(is_meant).map(|it| it.finding.clone());
+        return own.chain(of_listeners).collect();
     }
     let here = all.iter().flat_map(|(route, all)| all.iter().map(move |it| (route, it)));
     let here = here.filter(|(_, it)| provenance.contains_key(&it.ir_key));
     if is_parent {
-        let mut routes: Vec<&RouteId> = here.map(|(route, _)| route).collect();
+        let is_own = |route: &RouteId| {
+            let fragment = facts.outcome.translation.routes.get(route);
+            let key = ObjectKey::new(&subject.namespace, &subject.name);
+            subject.kind != "Gateway" || fragment.is_some_and(|it| it.gateways().any(|gateway| *gateway == key))
+        };
+        let failing = here.filter(|(route, it)| it.finding.severity != Severity::Info && is_own(route));
+        let mut routes: Vec<&RouteId> = failing.map(|(route, _)| route).collect();
         routes.dedup();
         let definition = catalogue::ROUTES_FAIL;
         let cause = format!("the traffic of {} has a problem", count(routes.len(), "Route"));
         let failing = (!routes.is_empty()).then(|| definition.found(subject.clone(), cause).fix(definition.fix));
-        return failing.into_iter().chain(oversized_headers(facts, subject, provenance)).collect();
+        return of_listeners.chain(failing).collect();
     }
-    let is_same = |other: &Subject| (&other.kind, other.key()) == (&subject.kind, subject.key());
-    let own = here.filter(|(_, it)| is_same(&it.finding.object) || it.backend.as_ref().is_some_and(is_same));
+    let is_own = |other: &Subject| is_same(other, subject);
+    let own = here.filter(|(_, it)| is_own(&it.finding.object) || it.backend.as_ref().is_some_and(is_own));
     let mut findings: Vec<Finding> = own.map(|(_, it)| it.finding.clone()).collect();
-    findings.extend(oversized_headers(facts, subject, provenance).into_iter().filter(|it| is_same(&it.object)));
+    findings.extend(of_listeners.filter(|it| is_own(&it.object)));
     // Many Routes may fail for one reason.
     findings.sort_by(|a, b| (&a.code, &a.path, a.severity).cmp(&(&b.code, &b.path, b.severity)));
     findings.dedup_by(|a, b| (&a.code, &a.path) == (&b.code, &b.path));
     findings
 }
 
-/// The findings for requests that Envoy rejects before it knows their Route.
-fn oversized_headers(facts: &Facts<'_>, subject: &Subject, provenance: &Provenance) -> Vec<Finding> {
-    let Some(all) = facts.live.and_then(|live| live.requests.as_ref()) else { return Vec::new() };
-    let asked = ObjectKey::new(&subject.namespace, &subject.name);
-    let mut findings = Vec::new();
-    for ir_key in provenance.keys() {
-        let unrouted = all.get(&RuleId { ir_key: ir_key.clone(), rule: "".into() });
-        for responses in unrouted.into_iter().flat_map(|it| &it.others).filter(|it| it.failed && it.count > 0) {
-            let gateways = facts.outcome.translation.fleets.get(ir_key).into_iter().flat_map(|fleet| &fleet.gateways);
-            // Merged Gateways share their proxies.
-            let gateways = gateways.filter(|it| subject.kind != "Gateway" || it.gateway.key() == asked);
-            let listeners = gateways.flat_map(|gateway| gateway.listeners.iter().map(move |it| (&**gateway, it)));
-            let Some(finding) = request_headers::too_large(facts, listeners, &responses.outcome) else { continue };
-            let rejected = count(usize::try_from(responses.count).unwrap_or(usize::MAX), "recent request");
-            let cause = format!("{rejected} got 431: {}", finding.cause);
-            findings.push(Finding { severity: Severity::Warning, cause, ..finding });
-        }
+/// Where the recent traffic of a Route, or of the listeners of a Gateway or ListenerSet, stopped.
+pub(super) fn distributions(facts: &Facts<'_>, subject: &Subject, provenance: &Provenance) -> Vec<Distribution> {
+    let of_listeners =
+        || listener_traffic(facts, subject, provenance).into_iter().flat_map(|it| it.distributions.clone());
+    let Some(id) = route(subject) else {
+        let is_parent = ["Gateway", "ListenerSet"].contains(&subject.kind.as_str());
+        return if is_parent { of_listeners().collect() } else { Vec::new() };
+    };
+    if id.kind == RouteKind::Udp {
+        let route = facts.outcome.translation.routes.get(&id);
+        return provenance.keys().filter_map(|ir_key| udp::distribution(facts, route?, ir_key)).collect();
     }
-    findings
+    let mut all = RuleRequests::default();
+    provenance.keys().flat_map(|ir_key| requests_of(facts, ir_key, &id)).for_each(|(_, it)| all.merge(it.clone()));
+    let own = stages::distribution(
+        "",
+        if id.kind.is_http() { "request" } else { "connection" },
+        &tcp::with_probes(facts, &all),
+    );
+    of_listeners().chain(own).collect()
 }
 
-/// What to add to the summary of a Route that serves: `12 requests in the last 30 s`.
-pub(super) fn summary(facts: &Facts<'_>, subject: &Subject, provenance: &Provenance) -> Option<String> {
-    let route = route(subject).filter(|_| provenance.keys().all(|ir_key| facts.has_request_log(ir_key)))?;
-    let rules: Vec<&RuleRequests> =
-        provenance.keys().flat_map(|key| requests_of(facts, key, &route)).map(|(_, it)| it).collect();
-    let (total, failed) = rules.iter().fold((0, 0), |(total, failed), it| (total + it.total(), failed + it.failed()));
-    let last_failure = rules.iter().filter_map(|it| it.last_failures.first().copied()).min();
-    let last_success = rules.iter().filter_map(|it| it.last_success).min();
-    let requests = format!("{} in the last {WINDOW_SECONDS} s", count(usize::try_from(total).ok()?, "request"));
-    Some(match last_failure.filter(|failure| last_success.is_none_or(|success| *failure < success)) {
-        Some(failure) if total == 0 => format!("no recent requests; the last one failed {} ago", age(failure / 1000)),
-        _ if total == 0 => "no recent requests".to_owned(),
-        _ if failed == 0 => requests,
-        _ => format!("{requests}, of which {failed} failed"),
-    })
+/// Why the counts of the fleets in `provenance` may be incomplete, one sentence each.
+pub(super) fn gaps(facts: &Facts<'_>, provenance: &Provenance) -> Vec<String> {
+    let Some(live) = facts.live.filter(|live| live.requests.is_some() && !provenance.is_empty()) else {
+        return Vec::new();
+    };
+    // A small loss since Envoy started is most likely from a restart of the agent long ago.
+    let is_loss = |it: &Period| it.is_recent && (it.is_short || is_share(it.errors, it.attempts, NOTABLE));
+    let admins =
+        provenance.keys().filter(|ir_key| facts.has_request_log(ir_key)).flat_map(|ir_key| facts.admins(ir_key));
+    let dropped: u64 = admins.map(|admin| admin.counters.log_entries).filter(is_loss).map(|it| it.errors).sum();
+    let loss = (dropped > 0).then(|| {
+        format!(
+            "the proxies couldn't send {dropped} entries of the request log to the agent, so failures may be missing"
+        )
+    });
+    live.request_gaps.iter().cloned().chain(loss).collect()
+}
+
+/// What to add to the summary of a Route that serves and has no counts of its own.
+pub(super) fn idle(facts: &Facts<'_>, subject: &Subject, provenance: &Provenance) -> Option<String> {
+    let id = route(subject).filter(|_| provenance.keys().all(|ir_key| facts.has_request_log(ir_key)))?;
+    let unit = match id.kind {
+        RouteKind::Http | RouteKind::Grpc => "requests",
+        RouteKind::Tcp | RouteKind::Tls => "connections have ended",
+        RouteKind::Udp => "datagrams",
+    };
+    let fleet = |ir_key: &Arc<str>| {
+        facts.live?.requests.as_ref()?.get(&RuleId { ir_key: Arc::clone(ir_key), rule: Arc::default() })
+    };
+    let is_sampled = id.kind != RouteKind::Udp && provenance.keys().filter_map(fleet).any(|it| it.sampling > 1);
+    Some(format!("no recent {unit}{}", if is_sampled { ", in a sample of the busy proxies' traffic" } else { "" }))
 }

@@ -2,6 +2,7 @@
 
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use envoy_types::pb::envoy::config::cluster::v3::cluster::ClusterDiscoveryType;
+use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_xds::plain_name;
 use gateway_xds::table::ResourceType;
 use prost::Message as _;
@@ -14,6 +15,7 @@ use crate::explain::facts::provenance::{Pieces, Provenance};
 use crate::explain::facts::requests::RuleId;
 use crate::explain::findings as catalogue;
 use crate::explain::report::{Finding, Layer, LayerName, Severity, Subject};
+use crate::explain::traffic::waiting;
 use crate::explain::words::list;
 
 /// The warming layer for the resources generated from `subject`.
@@ -29,12 +31,14 @@ pub(in crate::explain) fn layer(facts: &Facts<'_>, subject: &Subject, provenance
             Err(reason) => return Layer::unknown(LayerName::Warming, &reason),
         };
         let has_log = facts.has_request_log(ir_key);
+        let has_connection_log = facts.outcome.envoy_version(ir_key) >= EnvoyVersion::OLDEST;
         let index = facts.index(ir_key);
         let is_route = subject.kind.ends_with("Route");
         let judge = |cluster: &str| {
             let is_of_http = is_route || RuleId::parse(cluster).is_some() || cluster.contains("policy/");
             match (is_of_http && !index.is_proxied(cluster), has_log) {
                 (true, true) => Judge::Requests,
+                (false, true) if index.is_proxied(cluster) && has_connection_log => Judge::Connections,
                 // It has no endpoints until requests name their hosts.
                 _ if is_dynamic_resolver(facts, ir_key, cluster) => Judge::Requests,
                 _ => Judge::Counters,
@@ -56,7 +60,8 @@ pub(in crate::explain) fn layer(facts: &Facts<'_>, subject: &Subject, provenance
                             count.healthy.saturating_sub(dead.count())
                         })
                         .sum::<usize>();
-                    findings.extend(of_proxy(node, admin, pieces, subject, judge));
+                    let found = of_proxy(node, admin, pieces, subject, judge);
+                    findings.extend(waiting::with_causes(facts, (ir_key, pieces), (node, admin), found));
                 }
                 Some(Known::Unknown(reason)) => silent.push(format!("{node}: {reason}")),
             }
@@ -75,11 +80,13 @@ pub(in crate::explain) fn layer(facts: &Facts<'_>, subject: &Subject, provenance
     findings.retain(|finding| of_requests.iter().all(|other| other.code != finding.code));
     findings.splice(0..0, of_requests);
     findings.sort_by_key(|finding| finding.severity);
+    let stages = requests::distributions(facts, subject, provenance);
+    silent.extend(requests::gaps(facts, provenance));
     let worst = findings.first().filter(|finding| finding.severity == Severity::Error);
     if let Some(worst) = worst {
-        return Layer::no(LayerName::Warming, worst.cause.clone(), findings);
+        return Layer { stages, ..Layer::no(LayerName::Warming, worst.cause.clone(), findings) };
     }
-    let mut layer = if !silent.is_empty() {
+    let layer = if !silent.is_empty() {
         Layer::unknown(LayerName::Warming, &list(&silent, "and"))
     } else if answered == 0 {
         Layer::unknown(LayerName::Warming, "no connected proxy can be queried")
@@ -95,11 +102,12 @@ pub(in crate::explain) fn layer(facts: &Facts<'_>, subject: &Subject, provenance
             (1, _) => ", 1 healthy endpoint".to_owned(),
             (number, _) => format!(", {number} healthy endpoints"),
         };
-        let traffic = requests::summary(facts, subject, provenance).map(|it| format!("; {it}")).unwrap_or_default();
+        let is_idle = stages.iter().all(|it| !it.listener.is_empty());
+        let idle = requests::idle(facts, subject, provenance).filter(|_| is_idle);
+        let traffic = idle.map(|it| format!("; {it}")).unwrap_or_default();
         Layer::yes(LayerName::Warming, format!("{proxies}{at}{behind}{traffic}"))
     };
-    layer.findings = findings;
-    layer
+    Layer { findings, stages, ..layer }
 }
 
 fn is_dynamic_resolver(facts: &Facts<'_>, ir_key: &str, cluster: &str) -> bool {
@@ -111,8 +119,10 @@ fn is_dynamic_resolver(facts: &Facts<'_>, ir_key: &str, cluster: &str) -> bool {
 /// What decides whether a cluster's endpoints work.
 #[derive(Clone, Copy, PartialEq)]
 enum Judge {
-    /// The request log, which only has HTTP requests.
+    /// The request log.
     Requests,
+    /// The log of TCP connections or the counters of datagrams. Envoy's health checks decide while there are none.
+    Connections,
     /// Envoy's counters, which have no times.
     Counters,
 }
@@ -163,8 +173,8 @@ fn of_proxy(
         } else if active.is_none() {
             found(catalogue::NOT_LOADED, format!("cluster {name} isn't loaded"));
         } else if let Some(count) = active.filter(|count| count.healthy == 0)
-            && endpoints::dead(admin, name).next().is_none()
-            && judge(name) == Judge::Counters
+            && (judge(name) == Judge::Connections
+                || (judge(name) == Judge::Counters && endpoints::dead(admin, name).next().is_none()))
         {
             let cause = match count.total {
                 0 => format!("cluster {name} has no endpoint"),

@@ -7,8 +7,9 @@ use gateway_resources::ServiceOwner;
 use gateway_translate::decision::RouteKind;
 use serde_json::{Value, json};
 
-use super::backend_tls;
+use super::cause::Cause;
 use super::rule::{Backend, Rule, addresses};
+use super::{backend_tls, stages};
 use crate::explain::facts::requests::{Probe, Responses};
 use crate::explain::facts::{Facts, value_at};
 use crate::explain::findings::{self as catalogue, Definition};
@@ -30,7 +31,7 @@ pub(super) fn probe<'f>(facts: &Facts<'f>, endpoints: impl IntoIterator<Item = i
 }
 
 /// The pods of the Service `backend` that have one of these addresses.
-fn pods(facts: &Facts<'_>, backend: &Subject, endpoints: &[String]) -> Vec<String> {
+pub(super) fn pods(facts: &Facts<'_>, backend: &Subject, endpoints: &[String]) -> Vec<String> {
     let key = ObjectKey::new(&backend.namespace, &backend.name);
     let slices = facts.outcome.resources.slices_of(ServiceOwner::Service, &key);
     let hosts: Vec<&str> =
@@ -50,37 +51,67 @@ fn with_log(finding: Finding, facts: &Facts<'_>, responses: &Responses) -> Findi
 }
 
 pub(super) fn application(rule: &Rule<'_>, backend: Option<&Backend<'_>>, responses: &Responses) -> Finding {
-    let does = format!("itself responds with {}; the gateway works", responses.outcome.status);
-    with_log(found(catalogue::BACKEND_ERROR, rule, backend, &does), rule.facts, responses)
+    let does = format!("itself responds with {}; the gateway works", stages::status(&responses.outcome));
+    let definition =
+        if responses.cause() == Cause::GrpcError { catalogue::GRPC_ERROR } else { catalogue::BACKEND_ERROR };
+    with_log(found(definition, rule, backend, &does), rule.facts, responses)
+}
+
+/// The finding for a backend whose errors `responseOverride` turns into another status.
+pub(super) fn hidden_errors(rule: &Rule<'_>, backend: Option<&Backend<'_>>, responses: &Responses) -> Finding {
+    let does = "itself responds with 5xx, which `responseOverride` hides";
+    with_log(found(catalogue::BACKEND_ERROR, rule, backend, does), rule.facts, responses)
 }
 
 pub(super) fn connect(rule: &Rule<'_>, backend: Option<&Backend<'_>>, responses: &Responses) -> Finding {
-    let at = list(&responses.endpoints, "and");
-    let finding = |does: &str| found(catalogue::NO_CONNECTION, rule, backend, &format!("{does} at {at}"));
-    if responses.outcome.details.contains("connection_timeout") {
-        let timeout = rule.setting(RawKind::BackendTrafficPolicy, "spec.timeout.tcp.connectTimeout");
-        let timeout = timeout.map_or_else(
-            || "10s, the default".to_owned(),
-            |it| format!("{} in {} of {}", it.text(), it.path, it.object),
-        );
-        return finding("doesn't respond to connections")
-            .fact("connect timeout", timeout)
-            .fix(format!("allow traffic from the Envoy proxies to {at} in NetworkPolicies and firewalls"));
+    let finding = unreachable(rule.facts, (rule.subject(), &rule.path("backendRefs")), backend, responses);
+    if !responses.outcome.details.contains("connection_timeout") {
+        return finding;
     }
+    let timeout = rule.setting(RawKind::BackendTrafficPolicy, "spec.timeout.tcp.connectTimeout");
+    let timeout = timeout
+        .map_or_else(|| "10s, the default".to_owned(), |it| format!("{} in {} of {}", it.text(), it.path, it.object));
+    finding.fact("connect timeout", timeout)
+}
+
+/// The finding for a backend that Envoy gets no connection to. Without a single backend, it is at the `route`'s field.
+pub(super) fn unreachable(
+    facts: &Facts<'_>,
+    (route, references): (Subject, &str),
+    backend: Option<&Backend<'_>>,
+    responses: &Responses,
+) -> Finding {
+    let at = list(&responses.endpoints, "and");
+    let is_silent = responses.outcome.details.contains("connection_timeout");
     let is_refused = responses.outcome.reason.to_lowercase().replace(' ', "_").contains("connection_refused");
-    let finding = finding(if is_refused { "refuses connections" } else { "can't be reached" });
-    let path = match backend {
-        Some(backend) if backend.object.kind == "Backend" => {
-            let key = ObjectKey::new(&backend.object.namespace, &backend.object.name);
-            let object = rule.facts.outcome.resources.backends().get(&key);
-            let is_service = object.is_some_and(|it| it.spec.kubernetes_service.is_some());
-            if is_service { "spec.kubernetesService" } else { "spec.endpoints" }.to_owned()
-        }
-        Some(backend) if let Some(port) = backend.port_path() => format!("{port}.targetPort"),
-        _ => return finding.fix(format!("start the application at {at}")),
+    let does = match (is_silent, is_refused) {
+        (true, _) => "doesn't respond to connections",
+        (_, true) => "refuses connections",
+        _ => "can't be reached",
     };
-    let fix = format!("start the application at {at}, or correct `{path}` of {}", finding.object);
-    with_log(finding.at(path).fix(fix), rule.facts, responses)
+    let (definition, start) = (catalogue::NO_CONNECTION, format!("start the application at {at}"));
+    let allow = format!("allow traffic from the Envoy proxies to {at} in NetworkPolicies and firewalls");
+    let Some(backend) = backend else {
+        let finding = definition.found(route, format!("a backend {does} at {at}")).at(references);
+        return finding.fix(if is_silent { allow } else { start });
+    };
+    let object = &backend.object;
+    let finding = definition.found(object.clone(), format!("{object} {does} at {at}"));
+    if let Some((path, name)) = dns_name(backend) {
+        let finding = Finding { cause: format!("{}, which {name} resolves to in DNS", finding.cause), ..finding };
+        return finding.at(path).fix(format!("check the DNS record of {name}")).fix(if is_silent {
+            allow
+        } else {
+            start
+        });
+    }
+    match backend.address_path() {
+        _ if is_silent => finding.fix(allow),
+        Some(path) => {
+            with_log(finding.fix(format!("{start}, or correct `{path}` of {object}")).at(path), facts, responses)
+        }
+        None => finding.fix(start),
+    }
 }
 
 /// The finding for a backend that expects TLS and gets plain HTTP.
@@ -134,23 +165,51 @@ fn h2c(backend: &Backend<'_>) -> Option<(String, Value)> {
     }
 }
 
-pub(super) fn reset(rule: &Rule<'_>, backend: Option<&Backend<'_>>, responses: &Responses) -> Finding {
+/// The fix for a backend that closes a reused connection just as Envoy sends a request on it.
+fn retry_on_reset(rule: &Rule<'_>) -> Option<Fix> {
+    let is_retried = rule.ir.retry.is_some() || rule.setting(RawKind::BackendTrafficPolicy, "spec.retry").is_some();
+    let retry = json!({"numRetries": 2, "retryOn": {"triggers": ["reset"]}});
+    (!is_retried).then(|| rule.set_in_policy("spec.retry", retry).with("if its requests are safe to repeat"))
+}
+
+/// The finding for a backend that resets requests. `is_partial` means that others succeed.
+pub(super) fn reset(
+    rule: &Rule<'_>,
+    backend: Option<&Backend<'_>>,
+    responses: &Responses,
+    is_partial: bool,
+) -> Finding {
+    let sends_http2 =
+        backend.is_some_and(|it| matches!(it.setting.protocol, Some(AppProtocol::Http2 | AppProtocol::Grpc)));
     let is_garbled = responses.outcome.flags.contains("UPE");
     let speaks_http = probe(rule.facts, &responses.endpoints).is_some_and(|it| it.http1);
     let does = match (is_garbled, speaks_http) {
-        _ if (1..400).contains(&responses.outcome.status) => "closes the connection before its response is complete",
+        _ if responses.outcome.is_cut() => "closes the connection before its response is complete",
+        _ if responses.outcome.details.contains("remote_re") => "resets the stream without a response",
+        (true, true) if sends_http2 => {
+            "resets the HTTP/2 stream with a protocol error, or sends invalid response headers"
+        }
         // Envoy logs the same for both.
         (true, true) => "sends response headers that are invalid, or over Envoy's limit of 80 KiB or 100 headers",
         (true, false) => "doesn't respond with valid HTTP",
         (false, _) => "closes the connection without a response",
     };
     let resets = with_log(found(catalogue::BACKEND_RESETS, rule, backend, does), rule.facts, responses);
+    if is_partial && !is_garbled && !responses.outcome.is_cut() && !responses.outcome.is_upgrade {
+        return resets.fixes(retry_on_reset(rule)).fix(
+            "if it closes idle or long-used connections, set `timeout.http.connectionIdleTimeout` or \
+             `circuitBreaker.maxRequestsPerConnection` of a BackendTrafficPolicy below its limits",
+        );
+    }
     let Some((backend, (path, value))) = backend.and_then(|it| Some((it, h2c(it)?))) else { return resets };
     if let Some(finding) = expects_tls(rule, backend, responses) {
         return finding;
     }
     let wrong = |does: &str| found(catalogue::WRONG_PROTOCOL, rule, Some(backend), does);
-    let sends_http2 = matches!(backend.setting.protocol, Some(AppProtocol::Http2 | AppProtocol::Grpc));
+    if responses.outcome.is_upgrade && sends_http2 && value_at(&backend.manifest, &path).is_some() {
+        let does = format!("doesn't accept WebSockets over HTTP/2, which Envoy uses because of `{path}`");
+        return wrong(&does).at(&path).fix(Fix::remove(&backend.object, &path));
+    }
     let seen = probe(rule.facts, &responses.endpoints).map(|it| (it.http1, it.h2c));
     match (seen, sends_http2) {
         _ if backend.setting.tls.is_some() => resets,
@@ -214,12 +273,17 @@ pub(super) fn unhealthy(rule: &Rule<'_>, settings: &[&DestinationSetting], endpo
     }
 }
 
-/// The finding for a Backend whose DNS name doesn't resolve, if it has one.
-pub(super) fn unresolved(backend: &Backend<'_>) -> Option<Finding> {
+/// The first DNS name of a Backend, with its path.
+fn dns_name<'b>(backend: &'b Backend<'_>) -> Option<(String, &'b str)> {
     let endpoints = value_at(&backend.manifest, "spec.endpoints")?.as_array()?;
     let (index, name) =
         endpoints.iter().enumerate().find_map(|(index, it)| Some((index, it.pointer("/fqdn/hostname")?.as_str()?)))?;
-    let (object, path) = (&backend.object, format!("spec.endpoints[{index}].fqdn.hostname"));
+    Some((format!("spec.endpoints[{index}].fqdn.hostname"), name))
+}
+
+/// The finding for a Backend whose DNS name doesn't resolve, if it has one.
+pub(super) fn unresolved(backend: &Backend<'_>) -> Option<Finding> {
+    let (object, (path, name)) = (&backend.object, dns_name(backend)?);
     let finding = catalogue::NO_HEALTHY_ENDPOINT
         .found(object.clone(), format!("the DNS name {name} of {object} doesn't resolve"));
     Some(finding.fix(format!("correct `{path}`, or create the DNS record; use the full name of a Service")).at(path))

@@ -1,11 +1,11 @@
-//! The table from Envoy's response flags and response code details to a cause.
+//! The table from Envoy's response flags and response code details to a cause. Only a known success has no cause, so an
+//! outcome that is in no row is still counted.
 
-use gateway_xds::request_log::Line;
+use gateway_xds::request_log::{ConnectionLine, Line};
+use serde::{Deserialize, Serialize};
 
-use crate::explain::facts::requests::Outcome;
-
-/// Why a request didn't succeed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Why a request or a connection didn't succeed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Cause {
     /// The backend responded with 5xx.
     Application,
@@ -57,6 +57,74 @@ pub enum Cause {
     Denied,
     /// A rate limit denied the request.
     RateLimited,
+    /// The backend ended a gRPC call with a server error.
+    GrpcError,
+    /// The backend responded with another 4xx, or with a gRPC status that blames the client.
+    ClientError,
+    /// The backend responded with a redirect.
+    Redirect,
+    /// `responseOverride` replaced the backend's response.
+    Replaced,
+    /// The rule's own direct response has an error status.
+    DirectResponse,
+    /// Another filter rejected the request.
+    Rejected,
+    /// A CORS preflight request was allowed. The request that follows it shows whether the Route works.
+    Preflight,
+    /// The response to a CORS preflight request doesn't allow its origin.
+    PreflightRefused,
+    /// The client cancelled the request at once.
+    Cancelled,
+    /// The client didn't send its request in time.
+    SlowClient,
+    /// The request isn't valid HTTP.
+    Malformed,
+    /// No route matches the request.
+    NoRoute,
+    /// The client sent nothing that Envoy read, as a TCP health check does.
+    Silent,
+    /// The connection has no PROXY protocol header.
+    NoProxyHeader,
+    /// The client sent no server name.
+    NoServerName,
+    /// No listener or TLSRoute has the client's server name.
+    UnknownServerName,
+    /// The client doesn't speak TLS.
+    NotTls,
+    /// The client sent no certificate.
+    NoClientCertificate,
+    /// The client's certificate failed validation.
+    BadClientCertificate,
+    /// The client ended the handshake after it got the listener's certificate.
+    CertificateRefused,
+    /// The client and the listener share no TLS version, cipher or ALPN protocol.
+    TlsParameters,
+    /// The TLS handshake with the client failed for another reason.
+    Handshake,
+    /// The client completed the handshake and sent nothing.
+    NoRequest,
+    /// The listener's connection limit.
+    ConnectionLimit,
+    /// The backend of a TCP or TLS route sent nothing back.
+    NoReply,
+    /// The backend of a passthrough route sent less than a full TLS handshake takes.
+    ShortReply,
+    /// A cause that only a newer agent replica knows.
+    #[serde(other)]
+    Unknown,
+}
+
+/// How an outcome counts in a verdict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    /// The gateway or the backend failed.
+    Failure,
+    /// Envoy or the client ended it. Any client can cause that, so it is at most a warning.
+    Refusal,
+    /// The backend works, but the client didn't get what it asked for. It is at most a warning.
+    Answer,
+    /// It says nothing about the Route.
+    Neutral,
 }
 
 /// The causes that a part of the response code details shows. The first match applies.
@@ -73,6 +141,8 @@ const BY_DETAILS: &[(&str, Cause)] = &[
     ("stream_idle_timeout", Cause::IdleTimeout),
     ("max_stream_duration", Cause::StreamDuration),
     ("max_duration_timeout", Cause::StreamDuration),
+    ("request_overall_timeout", Cause::SlowClient),
+    ("request_header_timeout", Cause::SlowClient),
     ("request_payload_too_large", Cause::RequestBody),
     ("response_payload_too_large", Cause::Response),
     ("fault_filter_abort", Cause::Fault),
@@ -87,6 +157,8 @@ const BY_DETAILS: &[(&str, Cause)] = &[
 
 /// The causes that a response flag shows.
 const BY_FLAG: &[(&str, Cause)] = &[
+    ("DPE", Cause::Malformed),
+    ("NR", Cause::NoRoute),
     ("UO", Cause::Overflow),
     ("UH", Cause::NoHealthyUpstream),
     ("DF", Cause::NoHealthyUpstream),
@@ -100,57 +172,240 @@ const BY_FLAG: &[(&str, Cause)] = &[
     ("NC", Cause::Envoy),
 ];
 
+/// The causes that a part of a failed handshake's reason shows. The first match applies.
+const BY_TLS_ERROR: &[(&str, Cause)] = &[
+    ("HTTP_REQUEST", Cause::NotTls),
+    ("HTTPS_PROXY_REQUEST", Cause::NotTls),
+    ("WRONG_VERSION_NUMBER", Cause::NotTls),
+    ("PEER_DID_NOT_RETURN_A_CERTIFICATE", Cause::NoClientCertificate),
+    ("CERTIFICATE_VERIFY_FAILED", Cause::BadClientCertificate),
+    ("ALERT_UNKNOWN_CA", Cause::CertificateRefused),
+    ("ALERT_BAD_CERTIFICATE", Cause::CertificateRefused),
+    ("ALERT_CERTIFICATE_", Cause::CertificateRefused),
+    // With TLS 1.3, OpenSSL sends its alert unencrypted.
+    ("DECRYPTION_FAILED_OR_BAD_RECORD_MAC", Cause::CertificateRefused),
+    ("UNSUPPORTED_PROTOCOL", Cause::TlsParameters),
+    ("NO_SHARED_", Cause::TlsParameters),
+    ("NO_COMMON_", Cause::TlsParameters),
+    ("NO_APPLICATION_PROTOCOL", Cause::TlsParameters),
+];
+
 /// How long a client has to wait before its disconnection is blamed on the backend.
 const PATIENT_MILLISECONDS: u64 = 900;
 
+/// The gRPC statuses that blame the server: UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE and DATA_LOSS.
+const GRPC_SERVER_ERRORS: [u8; 5] = [2, 4, 13, 14, 15];
+
+/// A TLS server's part of a full handshake is usually longer, and a plain server's error page shorter.
+const SHORT_REPLY_BYTES: u64 = 1024;
+
+fn containing(table: &[(&str, Cause)], text: &str) -> Option<Cause> {
+    table.iter().find(|(part, _)| text.contains(part)).map(|(_, cause)| *cause)
+}
+
+fn flagged(has_flag: impl Fn(&str) -> bool) -> Option<Cause> {
+    BY_FLAG.iter().find(|(flag, _)| has_flag(flag)).map(|(_, cause)| *cause)
+}
+
 impl Cause {
-    /// The cause of a request's outcome; `None` if it succeeded, or the client ended it.
+    /// The cause of a request's outcome; `None` if it succeeded.
     pub fn of(line: &Line<'_>) -> Option<Self> {
-        let Line { status, flags, milliseconds, route: _, cluster: _, endpoint, details, reason } = *line;
-        let has = |flag: &str| flags.split(',').any(|it| it == flag);
-        match (details, status) {
-            ("via_upstream", 500..) => return Some(Self::Application),
-            ("via_upstream", 400) => return Some(Self::BadRequest),
-            // A direct response is what the Route asks for, or what an earlier layer reports.
-            ("via_upstream" | "direct_response", _) => return None,
-            // Likewise a rule without endpoints. A client repeats a misdirected request by itself.
-            ("cluster_not_found", 503) | (_, 421) => return None,
+        let cause = if line.details == "via_upstream" { Self::of_backend(line) } else { Self::of_envoy(line) };
+        match cause {
+            _ if !line.is_preflight => cause,
+            None if line.allows_origin && line.status < 300 => Some(Self::Preflight),
+            None | Some(Self::Anonymous | Self::Denied) => Some(Self::PreflightRefused),
+            Some(cause) if cause.effect() == Effect::Answer => Some(Self::PreflightRefused),
+            Some(_) => cause,
+        }
+    }
+
+    fn of_backend(line: &Line<'_>) -> Option<Self> {
+        match (line.status, line.grpc_status) {
+            (500.., _) => Some(Self::Application),
+            (400, _) => Some(Self::BadRequest),
+            (401.., _) => Some(Self::ClientError),
+            (301..=303 | 307 | 308, _) => Some(Self::Redirect),
+            (_, Some(status)) if GRPC_SERVER_ERRORS.contains(&status) => Some(Self::GrpcError),
+            (_, Some(1..)) => Some(Self::ClientError),
+            _ => None,
+        }
+    }
+
+    fn of_envoy(line: &Line<'_>) -> Option<Self> {
+        // Envoy rejects a gRPC call with status 200.
+        let status = match line.grpc_status {
+            None | Some(0) => line.status,
+            Some(16) => 401,
+            Some(7) => 403,
+            Some(status) if GRPC_SERVER_ERRORS.contains(&status) => 500,
+            Some(_) => 400,
+        };
+        match (line.details, status) {
+            ("direct_response", ..400) => return None,
+            // An earlier layer reports a rule without endpoints.
+            ("direct_response", _) | ("cluster_not_found", 503) => return Some(Self::DirectResponse),
+            // A client repeats a misdirected request by itself.
+            (_, 421) => return Some(Self::Silent),
             (_, 431) => return Some(Self::RequestHeaders),
             _ => {}
         }
-        if reason.contains("TLS_error") || details.contains("TLS_error") {
+        if line.reason.contains("TLS_error") || line.details.contains("TLS_error") {
             return Some(Self::Tls);
         }
-        let by_details = BY_DETAILS.iter().find(|(part, _)| details.contains(part));
-        let found = by_details.or_else(|| BY_FLAG.iter().find(|(flag, _)| has(flag)));
-        match (found, status) {
-            (Some((_, Self::Reset)), _) if details.contains("too_large") => Some(Self::Response),
-            (Some((_, cause)), _) => Some(*cause),
-            (None, 0) => (has("DC") && !endpoint.is_empty() && milliseconds >= PATIENT_MILLISECONDS)
-                .then_some(Self::ClientGaveUp),
-            (None, 401 | 403) => Some(Self::Denied),
-            (None, 413) => Some(Self::RequestBody),
-            (None, 500..) => Some(Self::Envoy),
-            (None, _) => None,
+        let is_cancelled = line.has_flag("DC") || line.has_flag("DR") || line.details.starts_with("downstream_");
+        let is_forwarded = !line.endpoint.is_empty();
+        let found = containing(BY_DETAILS, line.details).or_else(|| flagged(|flag| line.has_flag(flag)));
+        Some(match (found, status) {
+            // Either side ends a WebSocket by closing the connection.
+            (Some(Self::Reset), 101) if line.has_flag("UC") => return None,
+            (Some(Self::Reset), _) if line.details.contains("too_large") => Self::Response,
+            // Envoy responds with 408 while the request is incomplete.
+            (Some(Self::IdleTimeout | Self::StreamDuration), 408) if !is_forwarded => Self::SlowClient,
+            (Some(cause), _) => cause,
+            (None, 0) if is_forwarded && line.milliseconds >= PATIENT_MILLISECONDS => Self::ClientGaveUp,
+            (None, 0) if is_cancelled => Self::Cancelled,
+            (None, 0) => Self::Malformed,
+            (None, 500..) if is_forwarded && line.details.is_empty() => Self::Application,
+            (None, _) if is_forwarded && line.details.is_empty() && !is_cancelled => Self::Replaced,
+            (None, _) if line.route.is_empty() && status >= 400 => Self::Malformed,
+            (None, 401 | 403) => Self::Denied,
+            (None, 413) => Self::RequestBody,
+            (None, 500..) => Self::Envoy,
+            (None, 400..) => Self::Rejected,
+            (None, _) if is_cancelled || matches!(line.flags, "" | "DI") => return None,
+            (None, _) => Self::Envoy,
+        })
+    }
+
+    /// Why a connection didn't get past its listener; `None` if it did.
+    pub fn at_listener(line: &ConnectionLine<'_>) -> Option<Self> {
+        let has_data = line.received > 0 || line.sent > 0;
+        if line.close_reason == "over_connection_limit" {
+            return Some(Self::ConnectionLimit);
+        }
+        if has_data || (line.has_handshake && !line.cluster.is_empty()) {
+            return None;
+        }
+        let is_tls_error = line.downstream_reason.contains("SSL_routines") || line.close_reason.contains("timeout");
+        match containing(BY_TLS_ERROR, line.downstream_reason) {
+            Some(cause) => Some(cause),
+            None if line.chain.is_empty() && line.has_server_name => Some(Self::UnknownServerName),
+            None if line.chain.is_empty() && line.has_flag("NR") => Some(Self::NoServerName),
+            None if line.has_handshake => Some(Self::NoRequest),
+            None if !line.flags.is_empty() || !line.endpoint.is_empty() => None,
+            None if is_tls_error || line.has_server_name => Some(Self::Handshake),
+            None => Some(Self::Silent),
         }
     }
 
-    /// The cause of an outcome that was recorded.
-    pub(super) fn of_recorded(outcome: &Outcome) -> Self {
-        let Outcome { status, flags, details, reason, cluster: _ } = outcome;
-        Self::of(&Line { status: *status, flags, details, reason, ..Line::default() }).unwrap_or(Self::ClientGaveUp)
+    /// Why a connection to a TCP or TLS route didn't succeed; `None` if it did.
+    pub fn at_route(line: &ConnectionLine<'_>) -> Option<Self> {
+        if let Some(cause) = containing(BY_DETAILS, line.details) {
+            return Some(cause);
+        }
+        let is_passthrough = line.has_server_name && !line.has_handshake;
+        match (line.sent, flagged(|flag| line.has_flag(flag))) {
+            (0, Some(_)) if line.upstream_reason.contains("TLS_error") => Some(Self::Tls),
+            (0, Some(cause)) => Some(cause),
+            (0, None) if line.received > 0 || line.milliseconds >= PATIENT_MILLISECONDS => Some(Self::NoReply),
+            (0, None) => Some(Self::Silent),
+            (..SHORT_REPLY_BYTES, _) if is_passthrough => Some(Self::ShortReply),
+            _ => None,
+        }
     }
 
-    /// Whether the gateway or the backend failed. Otherwise the request got the response that was configured for it.
+    /// How it counts in a verdict.
+    pub const fn effect(self) -> Effect {
+        match self {
+            Self::Application
+            | Self::GrpcError
+            | Self::Connect
+            | Self::Tls
+            | Self::Reset
+            | Self::NoHealthyUpstream
+            | Self::RouteTimeout
+            | Self::PerTryTimeout
+            | Self::IdleTimeout
+            | Self::StreamDuration
+            | Self::Overflow
+            | Self::Response
+            | Self::Jwks
+            | Self::ExtAuth
+            | Self::ExtProc
+            | Self::Oidc
+            | Self::RateLimitService
+            | Self::Fault
+            | Self::Envoy => Effect::Failure,
+            Self::BadRequest | Self::ClientError | Self::Redirect | Self::Replaced | Self::ShortReply => Effect::Answer,
+            Self::Preflight | Self::Silent => Effect::Neutral,
+            Self::ClientGaveUp
+            | Self::RequestBody
+            | Self::RequestHeaders
+            | Self::Anonymous
+            | Self::Denied
+            | Self::RateLimited
+            | Self::DirectResponse
+            | Self::Rejected
+            | Self::PreflightRefused
+            | Self::Cancelled
+            | Self::SlowClient
+            | Self::Malformed
+            | Self::NoRoute
+            | Self::NoProxyHeader
+            | Self::NoServerName
+            | Self::UnknownServerName
+            | Self::NotTls
+            | Self::NoClientCertificate
+            | Self::BadClientCertificate
+            | Self::CertificateRefused
+            | Self::TlsParameters
+            | Self::Handshake
+            | Self::NoRequest
+            | Self::ConnectionLimit
+            | Self::NoReply
+            | Self::Unknown => Effect::Refusal,
+        }
+    }
+
+    /// Whether the gateway or the backend failed. Otherwise a client can cause it.
     pub const fn is_failure(self) -> bool {
-        !matches!(self, Self::BadRequest | Self::Anonymous | Self::Denied | Self::RateLimited)
+        matches!(self.effect(), Effect::Failure)
     }
 
     /// Whether the cause lies with the backend that the request was sent to.
-    pub(super) const fn is_of_backend(self) -> bool {
-        matches!(
-            self,
-            Self::Application | Self::BadRequest | Self::Connect | Self::Tls | Self::Reset | Self::NoHealthyUpstream
-        )
+    pub const fn is_of_backend(self) -> bool {
+        matches!(self.effect(), Effect::Answer)
+            || matches!(
+                self,
+                Self::Application | Self::GrpcError | Self::Connect | Self::Tls | Self::Reset | Self::NoHealthyUpstream
+            )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_that_is_in_no_row_has_a_cause_unless_it_succeeded() {
+        for (text, cause) in [
+            ("200 - 1 r c e via_upstream -", None),
+            ("304 - 1 r c e via_upstream -", None),
+            ("101 UC 9 r c e upstream_reset_after_response_started{connection_termination} -", None),
+            ("200 DR 9 r c e http2.remote_reset -", None),
+            ("200 UC 9 r c e upstream_reset_after_response_started{connection_termination} -", Some(Cause::Reset)),
+            ("0 DR 5 r c e http2.remote_reset -", Some(Cause::Cancelled)),
+            ("0 DR 2000 r c e http2.remote_reset -", Some(Cause::ClientGaveUp)),
+            ("200 XYZ 1 r c e a_future_filter -", Some(Cause::Envoy)),
+            ("418 - 1 r c - a_future_filter -", Some(Cause::Rejected)),
+        ] {
+            assert_eq!(Cause::of(&Line::parse(text).unwrap()), cause, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_cause_of_a_newer_replica_is_read_as_unknown() {
+        assert_eq!(serde_json::from_str::<Cause>("\"Newer\"").unwrap(), Cause::Unknown);
     }
 }

@@ -5,31 +5,32 @@ use std::sync::Arc;
 
 use gateway_api::raw_object::RawKind;
 use gateway_ir::destination::DestinationSetting;
+use gateway_translate::decision::RouteKind;
 use gateway_translate::engine::assembly::RouteId;
 use gateway_xds::request_log::Line;
 
-use super::cause::Cause;
+use super::cause::{Cause, Effect};
+use super::health::{NEARLY_ALL, NOTABLE, is_share};
+use super::layer4::{tcp, udp};
+use super::listeners::request_headers;
 use super::rule::{Backend, Rule};
-use super::{backend_tls, backends, limits, request_headers, services};
+use super::{backend_tls, backends, endpoints, history, limits, refusals, scripts, services, stages};
 use crate::explain::facts::Facts;
-use crate::explain::facts::evidence::{AdminFacts, EndpointFailure, Known};
+use crate::explain::facts::evidence::{AdminFacts, EndpointFailure};
 use crate::explain::facts::provenance::clusters;
-use crate::explain::facts::requests::{Health, Outcome, RUN, Responses, RuleId, RuleRequests, WINDOW_SECONDS};
+use crate::explain::facts::requests::{Clients, Health, Outcome, RUN, Responses, RuleId, RuleRequests};
 use crate::explain::facts::traffic::{Symptom, Symptoms};
 use crate::explain::findings as catalogue;
 use crate::explain::fix::Fix;
 use crate::explain::layers::endpoints::ailing;
 use crate::explain::report::{Finding, Severity};
-use crate::explain::words::{age, list};
-
-/// The share of a Route's requests, in percent, that its failing rules need for the Route to be broken.
-const NEARLY_ALL: u64 = 80;
 
 /// The findings about the traffic of all queried Routes.
 pub(crate) fn symptoms<'f>(facts: &'f Facts<'_>) -> &'f Symptoms {
     facts.symptoms.get_or_init(|| {
         let mut all = Symptoms::new();
         from_requests(facts, &mut all);
+        from_datagrams(facts, &mut all);
         from_endpoints(facts, &mut all);
         all
     })
@@ -51,52 +52,147 @@ pub(crate) fn requests_of<'f>(
 
 fn from_requests(facts: &Facts<'_>, all: &mut Symptoms) {
     for (id, requests) in facts.live.and_then(|live| live.requests.as_ref()).into_iter().flatten() {
-        let Some((route, _)) = RuleId::parse(&id.rule).filter(|_| !requests.others.is_empty()) else { continue };
-        let health = requests.health();
-        let judged = |it: &RuleRequests| it.succeeded + it.failed();
-        let (failing, whole) = requests_of(facts, &id.ir_key, &route).fold((0, 0), |(failing, whole), (_, it)| {
-            (failing + if it.health() == Health::Failing { judged(it) } else { 0 }, whole + judged(it))
-        });
-        let is_broken = health == Health::Failing && failing * 100 >= whole * NEARLY_ALL;
-        let mut outcomes: Vec<&Responses> = requests.others.iter().collect();
-        outcomes.sort_by_key(|it| (std::cmp::Reverse(it.count), it.last));
-        for responses in outcomes.into_iter().filter(|it| !it.failed || health != Health::Fine) {
-            let Some(rule) = Rule::named(facts, &id.ir_key, &responses.route, None) else { continue };
-            let cause = Cause::of_recorded(&responses.outcome);
-            let backend = rule.backend(responses).filter(|_| cause.is_of_backend());
-            let Some(mut finding) = explained(&rule, cause, backend.as_ref(), responses, requests) else { continue };
-            // A 400 only has a finding if the protocol is wrong, and then no further request can succeed.
-            let is_last = requests.last_success.is_none_or(|success| success >= responses.last);
-            let is_total = is_broken || (cause == Cause::BadRequest && is_last && rule.settings().len() == 1);
-            finding.severity =
-                if is_total && finding.severity == Severity::Error { Severity::Error } else { Severity::Warning };
-            let finding = with_requests(finding, &rule, requests, responses);
-            let finding = backend.iter().fold(finding, |finding, backend| with_weight(finding, &rule, backend));
-            let service = services::of(rule.ir).into_iter().find(|service| service.cause == Some(cause));
-            let backend = backend.map(|it| it.object).or_else(|| Some(service.as_ref()?.backend(&rule)?.object));
-            let symptom = Symptom {
-                ir_key: Arc::clone(&id.ir_key),
-                rule: rule.index,
-                backend,
-                status: Some(responses.outcome.status),
-                stops_rule: finding.severity == Severity::Error || (health == Health::Failing && responses.failed),
-                finding,
-            };
-            add(all, route.clone(), symptom);
+        let Some(route) = RuleId::route(&id.rule) else { continue };
+        let found = match facts.outcome.translation.routes.get(&route) {
+            Some(fragment) if !route.kind.is_http() => tcp::symptoms(facts, fragment, &id.ir_key, requests),
+            _ => of_rule(facts, id, &route, requests).unwrap_or_default(),
+        };
+        found.into_iter().for_each(|symptom| add(all, route.clone(), symptom));
+    }
+}
+
+fn from_datagrams(facts: &Facts<'_>, all: &mut Symptoms) {
+    for ir_key in facts.live.into_iter().flat_map(|live| live.fleets.keys()) {
+        let listeners = facts.outcome.translation.xds.get(ir_key).into_iter().flat_map(|xds| &xds.udp);
+        for id in
+            listeners.filter_map(|it| RuleId::route(&it.route.as_ref()?.name)).filter(|it| it.kind == RouteKind::Udp)
+        {
+            let symptom =
+                facts.outcome.translation.routes.get(&id).and_then(|route| udp::symptom(facts, route, ir_key));
+            symptom.into_iter().for_each(|symptom| add(all, id.clone(), symptom));
         }
+    }
+}
+
+/// The findings for the requests of one rule. The counts decide whether there is one, and how severe it is.
+fn of_rule(facts: &Facts<'_>, id: &RuleId, route: &RouteId, requests: &RuleRequests) -> Option<Vec<Symptom>> {
+    let (ir_key, admins) = (&id.ir_key, facts.admins(&id.ir_key));
+    let whole = Rule::named(facts, ir_key, &id.rule, None)?;
+    let requests = &*history::with_counters(requests, &clusters(whole.ir).collect::<Vec<_>>(), &admins);
+    let warning = |finding, backend| Symptom {
+        ir_key: Arc::clone(ir_key),
+        rule: whole.index,
+        backend,
+        status: None,
+        stops_rule: false,
+        finding,
+    };
+    let mut found = Vec::new();
+    found
+        .extend(requests.outage.iter().map(|it| warning(history::not_recovered(whole.subject(), "request", it), None)));
+    if requests.total() == 0 {
+        return Some(found);
+    }
+    found.extend(
+        endpoints::finding(&whole, requests, &admins).map(|(it, backend)| warning(it, backend.map(|it| it.object))),
+    );
+    found.extend(scripts::finding(&whole, ir_key, &admins).map(|it| warning(it, None)));
+
+    let health = requests.health();
+    let judged = |it: &RuleRequests| it.answered() + it.failed();
+    let others = || requests_of(facts, ir_key, route).filter(|(other, _)| *other != id).map(|(_, it)| it);
+    let failing = judged(requests) + others().filter(|it| it.health() == Health::Failing).map(judged).sum::<u64>();
+    let is_broken = health == Health::Failing
+        && is_share(failing, judged(requests) + others().map(judged).sum::<u64>(), NEARLY_ALL);
+    let is_alone = others().all(|it| it.succeeded == 0);
+    let outcomes = requests.by_count().into_iter().filter(|it| it.cause().effect() != Effect::Neutral);
+    for (rank, responses) in outcomes.enumerate() {
+        let rule = Rule::named(facts, ir_key, &responses.route, None).unwrap_or(whole);
+        let cause = responses.cause();
+        let backend = rule.backend(responses).filter(|_| cause.is_of_backend() || cause == Cause::PreflightRefused);
+        let proof = proven(&rule, backend.as_ref(), responses, &admins);
+        let is_last = requests.streak.length > 0 && !requests.streak.succeeded;
+        let stops_rule = (health == Health::Failing && responses.failed)
+            || (proof.is_some() && is_last && rule.settings().len() == 1);
+        let is_total = if responses.failed { is_broken } else { stops_rule };
+        // A rule that only rejects requests is common beside others that serve.
+        let is_meant = cause == Cause::DirectResponse && !is_alone;
+        let is_reported = !is_meant && is_reported(requests, responses, rank);
+        let finding = proof.or_else(|| is_reported.then(|| explained(&rule, backend.as_ref(), responses, requests)));
+        let Some(mut finding) = finding else { continue };
+        finding.severity = match finding.severity {
+            Severity::Error if is_total => Severity::Error,
+            _ if is_of_few_clients(requests, responses) => Severity::Info,
+            _ => Severity::Warning,
+        };
+        let finding = with_requests(finding, &rule, requests, responses);
+        let finding = backend.iter().fold(finding, |finding, backend| with_weight(finding, &rule, backend));
+        let service = services::of(rule.ir).into_iter().find(|service| service.cause == Some(cause));
+        let backend = backend.map(|it| it.object).or_else(|| Some(service.as_ref()?.backend(&rule)?.object));
+        found.push(Symptom { status: Some(responses.outcome.status), stops_rule, ..warning(finding, backend) });
+    }
+    Some(found)
+}
+
+/// Whether the counts call for a finding about `responses`, which are the outcome with this `rank` by frequency.
+fn is_reported(requests: &RuleRequests, responses: &Responses, rank: usize) -> bool {
+    let of = |cause| requests.others.iter().filter(|it| it.cause() == cause).map(|it| it.count).sum::<u64>();
+    let is_main = requests.serves_none() && (rank == 0 || responses.count >= requests.scaled(RUN as u64));
+    match responses.cause() {
+        cause if cause.is_failure() => requests.health() != Health::Fine || (is_main && rank == 0),
+        // Only browsers send these, so other clients' successes don't count.
+        Cause::PreflightRefused => {
+            let (refused, allowed) = (of(Cause::PreflightRefused), of(Cause::Preflight));
+            is_main || (refused >= requests.scaled(RUN as u64) && is_share(refused, refused + allowed, NEARLY_ALL))
+        }
+        // A limit affects only the large or slow requests, so a small share matters.
+        Cause::RequestBody | Cause::RequestHeaders | Cause::ClientGaveUp => {
+            is_share(responses.count, requests.total(), NOTABLE) && !requests.has_recovered()
+        }
+        _ => is_main,
+    }
+}
+
+/// Whether a policy turns away a few clients, and at least as many others are served.
+fn is_of_few_clients(requests: &RuleRequests, responses: &Responses) -> bool {
+    let denied = requests.others.iter().fold(Clients::default(), |all, it| Clients(all.0 | it.clients.0));
+    matches!(responses.cause(), Cause::Denied | Cause::RateLimited)
+        && (1..=requests.clients.without(denied).count()).contains(&denied.count())
+}
+
+/// The finding for responses that look as if a client caused them, if other evidence shows that the backend fails.
+fn proven(
+    rule: &Rule<'_>,
+    backend: Option<&Backend<'_>>,
+    responses: &Responses,
+    admins: &[&AdminFacts],
+) -> Option<Finding> {
+    match responses.cause() {
+        Cause::BadRequest => backends::expects_tls(rule, backend?, responses)
+            .or_else(|| backends::rejects_proxy_header(rule, backend?, responses)),
+        // Envoy logs only the new status, and counts the backend's.
+        Cause::Replaced if admins.iter().any(|admin| is_down(admin, &responses.outcome.cluster)) => {
+            Some(backends::hidden_errors(rule, backend, responses))
+        }
+        _ => None,
     }
 }
 
 /// The finding for one request that didn't succeed.
 pub(crate) fn of_request(rule: &Rule<'_>, line: &Line<'_>) -> Option<Finding> {
     let cause = Cause::of(line)?;
-    let [flags, details, reason, cluster] = [line.flags, line.details, line.reason, line.cluster].map(str::to_owned);
-    let outcome = Outcome { status: line.status, flags, details, reason, cluster };
     let endpoints = (!line.endpoint.is_empty()).then(|| line.endpoint.to_owned()).into_iter().collect();
-    // The user asks about this request, so one denial is enough to explain it.
-    let responses = Responses { outcome, count: RUN as u64, endpoints, ..Responses::default() };
+    let (outcome, failed) = (Outcome::of(line, cause), cause.is_failure());
+    let responses = Responses { outcome, failed, count: 1, endpoints, ..Responses::default() };
     let backend = rule.backend(&responses).filter(|_| cause.is_of_backend());
-    explained(rule, cause, backend.as_ref(), &responses, &RuleRequests::default())
+    match cause {
+        Cause::Denied | Cause::RateLimited => refusals::denied(rule, cause, &responses.outcome),
+        _ if failed || matches!(cause, Cause::RequestBody | Cause::RequestHeaders | Cause::ClientGaveUp) => {
+            Some(explained(rule, backend.as_ref(), &responses, &RuleRequests::default()))
+        }
+        // One such response may be what the client asked for.
+        _ => proven(rule, backend.as_ref(), &responses, &[]),
+    }
 }
 
 /// Adds `symptom`, unless its rule has one with the same code at the same object.
@@ -108,14 +204,26 @@ fn add(all: &mut Symptoms, route: RouteId, symptom: Symptom) {
     }
 }
 
-/// The table from cause to finding; `None` if the responses are as configured.
+/// The table from cause to finding. For a cause without a row, it says where the requests stopped.
 fn explained(
     rule: &Rule<'_>,
-    cause: Cause,
+    backend: Option<&Backend<'_>>,
+    responses: &Responses,
+    requests: &RuleRequests,
+) -> Finding {
+    by_cause(rule, backend, responses, requests).unwrap_or_else(|| match responses.failed {
+        true => limits::envoy_error(rule, &responses.outcome),
+        false => refusals::no_success(rule, backend, responses),
+    })
+}
+
+fn by_cause(
+    rule: &Rule<'_>,
     backend: Option<&Backend<'_>>,
     responses: &Responses,
     requests: &RuleRequests,
 ) -> Option<Finding> {
+    let cause = responses.cause();
     let outcome = &responses.outcome;
     let endpoints =
         |cluster: &str| admins(rule.facts).find_map(|(_, admin)| admin.endpoints.get(cluster)).map(|it| it.total);
@@ -123,15 +231,13 @@ fn explained(
         return Some(finding);
     }
     Some(match cause {
-        Cause::Application => backends::application(rule, backend, responses),
-        Cause::BadRequest => backends::expects_tls(rule, backend?, responses)
-            .or_else(|| backends::rejects_proxy_header(rule, backend?, responses))?,
+        Cause::Application | Cause::GrpcError => backends::application(rule, backend, responses),
         Cause::Connect => backends::connect(rule, backend, responses),
         Cause::Reset => backend
             .and_then(|backend| {
                 backend_tls::lacks_certificate(rule, backend, backends::probe(rule.facts, &responses.endpoints)?)
             })
-            .unwrap_or_else(|| backends::reset(rule, backend, responses)),
+            .unwrap_or_else(|| backends::reset(rule, backend, responses, requests.succeeded > 0)),
         Cause::Tls => {
             let certificate = backends::probe(rule.facts, &responses.endpoints).and_then(|it| it.certificate.as_ref());
             backend_tls::fails(rule, backend, responses, certificate)
@@ -140,7 +246,7 @@ fn explained(
             backends::unhealthy(rule, &in_cluster(rule, &outcome.cluster), endpoints(&outcome.cluster))
         }
         Cause::RouteTimeout | Cause::PerTryTimeout | Cause::IdleTimeout | Cause::StreamDuration => {
-            limits::timeout(rule, cause)
+            limits::timeout(rule, cause, outcome)
         }
         Cause::ClientGaveUp => limits::client_gave_up(rule),
         Cause::Overflow => limits::overflow(rule),
@@ -152,7 +258,8 @@ fn explained(
             request_headers::too_large(rule.facts, listeners, outcome)?
         }
         // A filter responds with 431.
-        Cause::RequestHeaders => limits::envoy_error(rule, outcome),
+        Cause::RequestHeaders => return None,
+        Cause::ExtProc if outcome.details.contains("timeout") => services::slow_processor(rule)?,
         Cause::Jwks | Cause::ExtAuth | Cause::ExtProc | Cause::Oidc => {
             let mut candidates: Vec<_> =
                 services::of(rule.ir).into_iter().filter(|it| it.cause == Some(cause)).collect();
@@ -169,46 +276,24 @@ fn explained(
             let cause = "the rate limit service or its Redis is unavailable, and `rateLimit.failClosed` is set";
             definition.found(limit.object, cause).at(limit.path).fix(definition.fix)
         }
-        Cause::Fault | Cause::Envoy => limits::envoy_error(rule, outcome),
-        Cause::Denied | Cause::RateLimited => {
-            // A few requests may pass before a rate limit applies.
-            let is_all = responses.count >= RUN as u64
-                && responses.count * 100 >= (responses.count + requests.succeeded) * NEARLY_ALL;
-            limits::denied(rule, cause, outcome).filter(|_| is_all)?
-        }
-        Cause::Anonymous => return None,
+        Cause::Anonymous | Cause::Denied | Cause::RateLimited => refusals::denied(rule, cause, outcome)?,
+        Cause::PreflightRefused => refusals::preflight(rule, backend, outcome),
+        _ => return None,
     })
 }
 
-/// Adds how many requests had the outcome, and Envoy's own words for it.
+/// Adds how many requests had the outcome, since when, and what changed before.
 fn with_requests(finding: Finding, rule: &Rule<'_>, requests: &RuleRequests, responses: &Responses) -> Finding {
-    let Responses { outcome, failed, count, last, route: _, endpoints } = responses;
-    let (total, run) = (requests.total(), requests.failures_in_a_row().min(*count));
-    let how_many = match *count {
-        1 if total == 1 => "the only recent request".to_owned(),
-        _ if *count == total => format!("all {total} recent requests"),
-        _ if *failed && requests.health() == Health::Failing && run >= RUN as u64 && *count * 2 < total => {
-            format!("the last {run} requests")
-        }
-        _ => format!("{} % of recent requests ({count} of {total})", (count * 100).div_ceil(total.max(1)).min(99)),
-    };
     let rules = rule.route.parents.first().map_or(1, |parent| parent.rules);
     let of_rule = if rules > 1 { format!(" to spec.rules[{}]", rule.index) } else { String::new() };
-    let got = match outcome.status {
-        0 => "no response".to_owned(),
-        status @ ..400 => format!("an incomplete {status}"),
-        status if outcome.flags.contains("URX") => format!("{status} after all retries"),
-        status => status.to_string(),
-    };
-    let cause = format!("{}; {how_many}{of_rule} got {got}", finding.cause);
-    let words: Vec<&str> = [&outcome.flags, &outcome.details, &outcome.reason]
-        .into_iter()
-        .map(String::as_str)
-        .filter(|it| !it.is_empty())
-        .collect();
-    let last = format!("{} ago; the window is {WINDOW_SECONDS} s", age(last / 1000));
-    let finding = Finding { cause, ..finding }.fact("last seen", last).fact("Envoy", words.join(" "));
-    if endpoints.is_empty() { finding } else { finding.fact("sent to", list(endpoints, "and")) }
+    let (share, got) = (stages::share("request", requests, responses), stages::got(responses));
+    let mut finding = Finding { cause: format!("{}; {share}{of_rule} got {got}", finding.cause), ..finding };
+    if matches!(responses.cause(), Cause::Denied | Cause::RateLimited) && responses.clients.count() > 0 {
+        let (denied, served) = (responses.clients.count(), requests.clients.without(responses.clients).count());
+        let addresses = if denied == 1 { "1 address".to_owned() } else { format!("at least {denied} addresses") };
+        finding = finding.fact("clients", format!("{addresses}; other addresses that are served: {served}"));
+    }
+    history::with_last_change(stages::with_evidence(finding, responses), rule.facts, responses, || rule.objects())
 }
 
 /// If `backend` is one of several, names its backendRef and weight, and offers to take it out of the rotation.
@@ -231,13 +316,10 @@ fn with_weight(finding: Finding, rule: &Rule<'_>, backend: &Backend<'_>) -> Find
 
 /// The admin data of the proxies that responded, by fleet.
 fn admins<'f>(facts: &Facts<'f>) -> impl Iterator<Item = (&'f Arc<str>, &'f AdminFacts)> + use<'f> {
-    facts.live.into_iter().flat_map(|live| &live.fleets).flat_map(|(ir_key, fleet)| {
-        let proxies = if let Known::Is(proxies) = &fleet.proxies { proxies.as_slice() } else { &[] };
-        proxies.iter().filter(|proxy| proxy.connected).filter_map(move |proxy| match &proxy.admin {
-            Some(Known::Is(admin)) => Some((ir_key, admin)),
-            _ => None,
-        })
-    })
+    let keys = facts.live.into_iter().flat_map(|live| live.fleets.keys());
+    keys.flat_map(|ir_key| facts.admins(ir_key).into_iter().map(move |admin| (ir_key, admin)))
+        .collect::<Vec<_>>()
+        .into_iter()
 }
 
 /// Whether no endpoint of `cluster` works, according to its health and its counters.
@@ -307,7 +389,7 @@ fn from_endpoints(facts: &Facts<'_>, all: &mut Symptoms) {
         let id = RuleId { ir_key: Arc::clone(ir_key), rule: RuleId::prefix(&rule.ir.name).into() };
         let requests = facts.live.and_then(|live| live.requests.as_ref()?.get(&id)).filter(|it| it.total() > 0);
         // With few healthy endpoints Envoy uses all of them, and it caches a JWKS, so requests may still succeed.
-        let succeeds = requests.is_some_and(|it| it.succeeded > 0 && it.health() != Health::Failing);
+        let succeeds = requests.is_some_and(|it| it.answered() > 0 && it.health() != Health::Failing);
         let mut note = |finding: Finding, backend, may_pass: bool| {
             let severity = if may_pass || succeeds { Severity::Warning } else { finding.severity };
             let (finding, stops_rule) = (Finding { severity, ..finding }, severity == Severity::Error);

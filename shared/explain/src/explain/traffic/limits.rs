@@ -8,6 +8,7 @@ use gateway_api::raw_object::RawKind::{
 use gateway_translate::decision::RouteKind;
 
 use super::cause::Cause;
+use super::refusals::filter;
 use super::rule::{Rule, Setting};
 use crate::explain::facts::requests::Outcome;
 use crate::explain::findings as catalogue;
@@ -21,6 +22,11 @@ const REQUEST_TIMEOUT: i64 = 15;
 const CIRCUIT_BREAKER: u64 = 1024;
 /// The default of `bodyToExtAuth.maxRequestBytes`.
 const EXT_AUTH_BODY: u64 = 32_768;
+
+/// The first advice for requests over a limit. Any client can send one, so raising the limit never comes first.
+pub(super) const INTENDED: &str = "this may be intended: the limit protects the gateway, and any client can exceed it";
+/// The condition for raising such a limit.
+pub(super) const ONLY_IF: &str = "only if your own clients need that";
 
 /// The first of these fields that a policy of the rule sets.
 fn first(rule: &Rule<'_>, fields: &[(RawKind, &str)]) -> Option<Setting> {
@@ -36,7 +42,7 @@ fn longer(seconds: i64) -> String {
     format!("{}s", seconds.saturating_mul(2).clamp(REQUEST_TIMEOUT, 99_999))
 }
 
-pub(super) fn timeout(rule: &Rule<'_>, cause: Cause) -> Finding {
+pub(super) fn timeout(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Finding {
     const REQUEST: &str = "spec.timeout.http.requestTimeout";
     const IDLE: &str = "spec.timeout.http.streamIdleTimeout";
     let own = |field: &str| rule.field(&format!("timeouts.{field}"));
@@ -63,18 +69,29 @@ pub(super) fn timeout(rule: &Rule<'_>, cause: Cause) -> Finding {
             ("request timeout", of_rule.or_else(|| rule.setting(BackendTrafficPolicy, REQUEST)))
         }
     };
-    let slow = "find out why the backend is slow";
-    let found = |object, value: &str| {
-        catalogue::TIMEOUT.found(object, format!("the backend doesn't respond within the {name} of {value}"))
+    // No longer timeout is enough for a stream of unknown length.
+    let is_stream = outcome.is_cut() && cause != Cause::IdleTimeout;
+    let slow = match (is_stream, outcome.is_cut()) {
+        (true, _) => "make the backend end its streams sooner",
+        (_, true) => "make the backend send heartbeats",
+        _ => "find out why the backend is slow",
     };
+    let found = |object, value: &str| {
+        let cause = match outcome.is_cut() {
+            true => format!("the backend responds, and the {name} of {value} cuts the stream in progress"),
+            false => format!("the backend doesn't respond within the {name} of {value}"),
+        };
+        catalogue::TIMEOUT.found(object, cause)
+    };
+    let raised = |seconds: i64| if is_stream { "0s".to_owned() } else { longer(seconds) };
     if let Some(setting) = setting {
-        let fix = Fix::set(&setting.object, &setting.path, longer(duration(&setting).map_or(0, Duration::as_secs)));
+        let fix = Fix::set(&setting.object, &setting.path, raised(duration(&setting).map_or(0, Duration::as_secs)));
         return found(setting.object.clone(), &setting.text()).at(setting.path).fix(fix).fix(slow);
     }
     if cause == Cause::IdleTimeout {
         return found(rule.subject(), "5m (the default)").fix(rule.set_in_policy(IDLE, "1h".into())).fix(slow);
     }
-    let (path, value) = (rule.path("timeouts.request"), longer(REQUEST_TIMEOUT * 2));
+    let (path, value) = (rule.path("timeouts.request"), raised(REQUEST_TIMEOUT * 2));
     let finding = found(rule.subject(), &format!("{REQUEST_TIMEOUT}s (the default)"));
     let manifest = rule.facts.route_manifest(rule.route.kind, &rule.route.key);
     match rule.route.kind {
@@ -137,11 +154,12 @@ pub(super) fn too_large(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Fin
         );
         return finding.fix("make the backend send smaller headers, such as fewer cookies");
     }
+    let intended = (cause != Cause::Response).then_some(INTENDED);
     // The lowest limit is reached first.
     let of_requests = [
         rule.setting(BackendTrafficPolicy, "spec.requestBuffer.limit"),
         ext_auth_body(rule),
-        external_auth(rule, ".forwardBody.maxSize"),
+        filter(rule, "externalAuth.forwardBody.maxSize"),
     ];
     let lowest = of_requests.into_iter().flatten().min_by_key(bytes);
     let (what, own) = if cause == Cause::Response { ("response", None) } else { ("request", lowest) };
@@ -152,7 +170,10 @@ pub(super) fn too_large(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Fin
         );
         let limit_only = serde_json::json!({"limit": "1Mi", "mode": "LimitOnly"});
         let of_route = (cause != Cause::Response).then(|| rule.set_in_policy("spec.requestBuffer", limit_only));
-        return finding.fixes(of_route).fix(format!("raise `{BUFFER}` in a ClientTrafficPolicy for the Gateway"));
+        return finding
+            .fixes(intended.map(Fix::from))
+            .fixes(of_route.map(|fix| fix.with(ONLY_IF)))
+            .fix(format!("raise `{BUFFER}` in a ClientTrafficPolicy for the Gateway"));
     };
     // The log doesn't have the size, and a limit protects memory: suggest one step up.
     let mebibytes = bytes(&limit).unwrap_or_default().saturating_mul(4).div_ceil(1 << 20).clamp(1, 2047);
@@ -160,49 +181,11 @@ pub(super) fn too_large(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Fin
         if limit.value.is_number() { (mebibytes << 20).into() } else { format!("{mebibytes}Mi").into() };
     let finding =
         definition.found(limit.object.clone(), format!("the {what} body is larger than the limit of {}", limit.text()));
-    finding.fix(Fix::set(&limit.object, &limit.path, raised).with("or more")).at(limit.path)
-}
-
-/// The first ExternalAuth filter of the rule that sets the field `below`, such as `.forwardBody`.
-fn external_auth(rule: &Rule<'_>, below: &str) -> Option<Setting> {
-    let filters = rule.field("filters")?.value.as_array()?.len();
-    let mut all = (0..filters).filter_map(|index| rule.field(&format!("filters[{index}].externalAuth{below}")));
-    all.find(|setting| setting.value != 0)
-}
-
-/// What the details of a denial say, and the field of the SecurityPolicy that causes it.
-const DENIALS: &[(&str, &str, &str)] = &[
-    ("issuer", "the token's issuer isn't the `issuer` of a provider", "jwt.providers"),
-    ("Audiences", "the token's audience isn't among the `audiences` of its provider", "jwt.providers"),
-    ("expired", "the token has expired", "jwt.providers"),
-    ("Jwks", "the JWKS has no key for the token", "jwt.providers"),
-    ("jwt_authn", "the token can't be verified with the JWKS", "jwt.providers"),
-    ("rbac", "an authorization rule or the default action denies them", "authorization"),
-    ("ext_authz", "the external authorization service denies them", "extAuth"),
-    ("api_key", "the API key isn't in the policy's Secrets", "apiKeyAuth.credentialRefs"),
-    ("basic_auth", "the user or password isn't in the policy's Secret", "basicAuth.users"),
-    ("csrf", "the origin isn't allowed", "csrf"),
-    ("", "the OIDC login fails", "oidc"),
-];
-
-pub(super) fn denied(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Option<Finding> {
-    let (why, setting) = if cause == Cause::RateLimited {
-        ("the rate limit is exceeded", rule.setting(BackendTrafficPolicy, "spec.rateLimit")?)
-    } else if outcome.details.contains("ext_authz")
-        && let Some(filter) = external_auth(rule, "")
-    {
-        let why = match rule.setting(SecurityPolicy, "spec.extAuth") {
-            Some(_) => "its external authorization service, or that of its SecurityPolicy, denies them",
-            None => "the external authorization service denies them",
-        };
-        (why, filter)
-    } else {
-        let mut known = DENIALS.iter().filter(|(part, ..)| outcome.details.contains(part));
-        known.find_map(|(_, why, field)| Some((*why, rule.setting(SecurityPolicy, &format!("spec.{field}"))?)))?
-    };
-    let finding =
-        catalogue::ALL_DENIED.found(setting.object.clone(), format!("{} denies requests: {why}", setting.object));
-    Some(finding.fix(format!("if that isn't intended, correct `{}`; `kubectl gateway trace` with a client's headers shows what differs", setting.path)).at(setting.path))
+    let raise = Fix::set(&limit.object, &limit.path, raised).with("or more");
+    finding
+        .fixes(intended.map(Fix::from))
+        .fix(if intended.is_some() { raise.with(ONLY_IF) } else { raise })
+        .at(limit.path)
 }
 
 pub(super) fn envoy_error(rule: &Rule<'_>, outcome: &Outcome) -> Finding {

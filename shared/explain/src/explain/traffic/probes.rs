@@ -6,9 +6,10 @@ use gateway_ir::destination::DestinationSetting;
 
 use super::cause::Cause;
 use super::findings::without_healthy_endpoints;
+use super::layer4::tcp;
 use super::rule::{Rule, addresses};
 use crate::explain::facts::Facts;
-use crate::explain::facts::requests::Health;
+use crate::explain::facts::requests::{Health, RuleId};
 
 /// The most endpoints that one query probes.
 const MOST: usize = 8;
@@ -27,8 +28,10 @@ pub struct HealthRequest {
 pub fn wanted(facts: &Facts<'_>) -> BTreeMap<String, Option<HealthRequest>> {
     let mut wanted = BTreeMap::new();
     for (id, requests) in facts.live.and_then(|live| live.requests.as_ref()).into_iter().flatten() {
+        let route = RuleId::route(&id.rule).and_then(|id| facts.outcome.translation.routes.get(&id));
+        wanted.extend(route.and_then(|route| tcp::suspect(route, &id.ir_key, requests)).map(|address| (address, None)));
         for responses in &requests.others {
-            let is_unclear = match Cause::of_recorded(&responses.outcome) {
+            let is_unclear = match responses.cause() {
                 Cause::Reset | Cause::Tls => requests.health() != Health::Fine,
                 Cause::BadRequest => responses.endpoints.len() < 2 || requests.succeeded == 0,
                 _ => false,

@@ -59,6 +59,20 @@ impl<'f> Backend<'f> {
         Some(Self { setting, object: facts.subject(kind, &key), manifest })
     }
 
+    /// The object's key.
+    pub(super) fn key(&self) -> ObjectKey {
+        ObjectKey::new(&self.object.namespace, &self.object.name)
+    }
+
+    /// The path of the field that decides the addresses and ports of its endpoints.
+    pub(super) fn address_path(&self) -> Option<String> {
+        if self.object.kind != "Backend" {
+            return Some(format!("{}.targetPort", self.port_path()?));
+        }
+        let is_service = value_at(&self.manifest, "spec.kubernetesService").is_some();
+        Some(if is_service { "spec.kubernetesService" } else { "spec.endpoints" }.to_owned())
+    }
+
     /// The path of the port of a Service or ServiceImport.
     pub(super) fn port_path(&self) -> Option<String> {
         let port = &self.setting.metadata.as_ref()?.section_name;
@@ -129,6 +143,19 @@ impl<'f> Rule<'f> {
         }
         let applied = self.listener.policies.get(self.index).into_iter().flatten().filter(|it| it.policy.kind == kind);
         applied.flat_map(|it| [Some(&it.policy), it.merged_with.as_ref()]).flatten().cloned().collect()
+    }
+
+    /// The Route, and the policies and backends of the rule, each with its kind.
+    pub(super) fn objects(&self) -> Vec<(String, ObjectKey)> {
+        use RawKind::{
+            BackendTlsPolicy, BackendTrafficPolicy, ClientTrafficPolicy, EnvoyExtensionPolicy, SecurityPolicy,
+        };
+        let kinds = [SecurityPolicy, BackendTrafficPolicy, EnvoyExtensionPolicy, ClientTrafficPolicy, BackendTlsPolicy];
+        let policies =
+            kinds.into_iter().flat_map(|kind| self.policies(kind)).map(|id| (id.kind.names().kind.to_owned(), id.key));
+        let backends = self.settings().into_iter().filter_map(|(_, setting)| setting.metadata.as_deref());
+        let backends = backends.map(|it| (it.kind.to_string(), ObjectKey::new(&it.namespace, &it.name)));
+        policies.chain(backends).chain([(self.route.kind.kind().to_owned(), self.route.key.clone())]).collect()
     }
 
     /// The policies of `kind` on the backends whose shared clusters the rule uses.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use gateway_api::duration::Duration;
 use gateway_api::raw_object::RawKind;
 use gateway_ir::destination::RouteDestination;
 use gateway_ir::route::http::HttpRoute;
@@ -15,6 +16,7 @@ use super::rule::{Backend, Rule, addresses};
 use crate::explain::facts::Facts;
 use crate::explain::facts::traffic::PolicyClusters;
 use crate::explain::findings as catalogue;
+use crate::explain::fix::Fix;
 use crate::explain::report::{Finding, Subject};
 use crate::explain::words::list;
 
@@ -139,6 +141,20 @@ impl Service<'_> {
         }
         finding
     }
+}
+
+/// The finding for an external processor that responds too late.
+pub(super) fn slow_processor(rule: &Rule<'_>) -> Option<Finding> {
+    let service = of(rule.ir).into_iter().find(|it| it.cause == Some(Cause::ExtProc))?;
+    let (object, path) = service.owner(rule);
+    let path = format!("{path}.messageTimeout");
+    let set = rule.setting(RawKind::EnvoyExtensionPolicy, &path);
+    let seconds = set.as_ref().and_then(|it| it.value.as_str()?.parse().ok()).map_or(0, Duration::as_secs);
+    let limit = set.map_or_else(|| "200ms (the default)".to_owned(), |it| it.text());
+    let cause = format!("the external processor doesn't respond within its `messageTimeout` of {limit}");
+    let raise = Fix::set(&object, &path, format!("{}s", seconds.saturating_mul(2).clamp(2, 3600)));
+    let finding = catalogue::SERVICE_UNAVAILABLE.found(object, cause).at(path).fix(raise);
+    Some(finding.fix("find out why the processor is slow, or can't be reached"))
 }
 
 /// The clusters of the services that each policy names, with their fleets.

@@ -86,6 +86,11 @@ impl Statuses {
         Some(cluster.hosts.iter().map(|host| host.counts.requests).sum())
     }
 
+    /// How many requests the endpoints of each cluster answered without an error.
+    pub fn successes(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.clusters.iter().map(|it| (it.name.as_str(), it.hosts.iter().map(|host| host.counts.good).sum()))
+    }
+
     /// The endpoints of dynamic clusters as Envoy sees them, by cluster: region, address and, for those that get no
     /// requests, the reason.
     pub fn endpoints(self) -> BTreeMap<String, Vec<(String, String, String)>> {

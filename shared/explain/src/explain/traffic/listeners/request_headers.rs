@@ -13,6 +13,7 @@ use crate::explain::fix::Fix;
 use crate::explain::question::Kind;
 use crate::explain::report::Finding;
 use crate::explain::subjects::effective_policies;
+use crate::explain::traffic::limits::{INTENDED, ONLY_IF};
 
 /// Envoy's default limit for the headers of a request.
 pub(crate) const DEFAULT_KIB: u32 = 60;
@@ -20,8 +21,8 @@ pub(crate) const DEFAULT_KIB: u32 = 60;
 const MOST_KIB: u32 = 8192;
 const LIMIT: &str = "spec.headers.maxRequestHeaderLimit";
 
-/// The finding for a 431 at one of `listeners`. Envoy's log doesn't name the listener, so it is about the one with the
-/// lowest limit. `None` if there is no HTTP listener.
+/// The finding for a 431 at one of `listeners`. It is about the one with the lowest limit.
+/// `None` if there is no HTTP listener.
 pub(crate) fn too_large<'f>(
     facts: &Facts<'_>,
     listeners: impl Iterator<Item = (&'f GatewayContext, &'f ListenerContext)>,
@@ -68,5 +69,10 @@ pub(crate) fn too_large<'f>(
             (TOO_LARGE.found(of_gateway, cause), raise)
         }
     };
-    Some(finding.fixes((kibibytes < MOST_KIB).then_some(raise)).fix("send smaller headers, such as fewer cookies"))
+    Some(
+        finding
+            .fix(INTENDED)
+            .fix("send smaller headers, such as fewer cookies")
+            .fixes((kibibytes < MOST_KIB).then(|| raise.with(ONLY_IF))),
+    )
 }

@@ -1,0 +1,126 @@
+//! Estimates how many entries the token buckets of a fleet kept out of the log. An entry of the random sample that
+//! isn't in the log too stands for [`SAMPLE_ONE_IN`] such entries. While none is missing, all counts are exact.
+
+use std::collections::VecDeque;
+
+use gateway_shared::xds::request_log::{Class, SAMPLE_ONE_IN};
+use rustc_hash::FxHashSet;
+
+use super::window::{SLOTS, WINDOW, Window, slots};
+
+/// How long a sampled entry waits for its copy in the log, in milliseconds.
+const PATIENCE: u64 = 400;
+/// How long an entry of the log waits for its copy in the sample, at least.
+const REMEMBERED: u64 = 4_000;
+/// The most entries that wait, of each kind.
+const MOST: usize = 100_000;
+
+/// A rule's window ends with its last request, which may be one window ago.
+type LongWindow = Window<{ 2 * SLOTS + 1 }>;
+
+/// The entries of one fleet.
+#[derive(Debug, Default)]
+pub(super) struct Sampling {
+    /// By class: the entries in the log, and the sampled ones that are missing from it.
+    counts: [(LongWindow, LongWindow); Class::ALL.len()],
+    /// The fingerprints of the latest entries in the log, and of those before them.
+    logged: [FxHashSet<u64>; 2],
+    /// When `logged` was last rotated.
+    rotated: u64,
+    /// The sampled entries that wait.
+    waiting: VecDeque<Sampled>,
+    /// When an entry was last found missing.
+    last_missing: Option<u64>,
+}
+
+#[derive(Debug)]
+struct Sampled {
+    fingerprint: u64,
+    class: Class,
+    ended: u64,
+    arrived: u64,
+}
+
+impl Sampling {
+    /// Notes an entry of the log.
+    pub(super) fn logged(&mut self, fingerprint: u64, class: Class, ended: u64) {
+        self.counts.get_mut(class as usize).into_iter().for_each(|(logged, _)| logged.add(ended));
+        let [latest, _] = &mut self.logged;
+        if latest.len() < MOST {
+            latest.insert(fingerprint);
+        }
+    }
+
+    /// Notes an entry of the sample.
+    pub(super) fn sampled(&mut self, fingerprint: u64, class: Class, ended: u64, now: u64) {
+        if self.waiting.len() < MOST {
+            self.waiting.push_back(Sampled { fingerprint, class, ended, arrived: now });
+        }
+    }
+
+    /// Decides about the sampled entries that have waited long enough.
+    pub(super) fn settle(&mut self, now: u64) {
+        while let Some(entry) = self.waiting.pop_front_if(|it| it.arrived + PATIENCE <= now) {
+            if self.logged.iter().all(|set| !set.contains(&entry.fingerprint)) {
+                self.counts.get_mut(entry.class as usize).into_iter().for_each(|(_, missing)| missing.add(entry.ended));
+                self.last_missing = self.last_missing.max(Some(entry.ended));
+            }
+        }
+        if self.rotated + REMEMBERED <= now {
+            let [latest, earlier] = &mut self.logged;
+            (*earlier, self.rotated) = (std::mem::take(latest), now);
+        }
+    }
+
+    /// `count` entries of `class` in one slot, with those that they stand for.
+    fn scaled(&self, count: u64, class: Class, slot: u64) -> u64 {
+        let Some((logged, missing)) = self.counts.get(class as usize) else { return count };
+        let unlogged = missing.count(slot) * u64::from(SAMPLE_ONE_IN);
+        count + (count.saturating_mul(unlogged) / logged.count(slot).max(1))
+    }
+
+    /// The estimate for the entries in `window`, which ends at `end`.
+    pub(super) fn estimate(&self, window: &Window, class: Class, end: u64) -> u64 {
+        slots(end).map(|slot| self.scaled(window.count(slot), class, slot)).sum()
+    }
+
+    /// How many entries of `class` each logged one stands for in the window that ends at `end`, in thousandths.
+    pub(super) fn thousandths(&self, class: Class, end: u64) -> u64 {
+        let Some((logged, missing)) = self.counts.get(class as usize) else { return 1000 };
+        1000 + 1000 * missing.sum(end) * u64::from(SAMPLE_ONE_IN) / logged.sum(end).max(1)
+    }
+
+    /// [`Self::thousandths`] in whole entries, rounded up.
+    pub(super) fn factor(&self, class: Class, end: u64, now: u64) -> u64 {
+        // The counts of an older window are gone.
+        let may_have_missed = end + WINDOW < now && self.last_missing.is_some_and(|time| time + WINDOW >= end);
+        self.thousandths(class, end).div_ceil(1000).max(1 + u64::from(may_have_missed))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The estimate and the factor for 1,000 requests of which every `step`th is logged.
+    fn estimated(step: usize) -> (u64, u64) {
+        let (mut sampling, mut window, at) = (Sampling::default(), Window::default(), 100_000);
+        (0..1000).step_by(100).for_each(|request| sampling.sampled(request + 1, Class::Success, at, at));
+        for request in (0..1000).step_by(step) {
+            sampling.logged(request, Class::Success, at);
+            window.add(at);
+        }
+        sampling.settle(at + PATIENCE);
+        (sampling.estimate(&window, Class::Success, at), sampling.factor(Class::Success, at, at))
+    }
+
+    #[test]
+    fn counts_are_exact_while_every_sampled_entry_is_in_the_log() {
+        assert_eq!(estimated(1), (1000, 1));
+    }
+
+    #[test]
+    fn counts_are_scaled_when_the_bucket_drops_entries() {
+        assert_eq!(estimated(50), (1020, 51));
+    }
+}

@@ -1,0 +1,73 @@
+//! Serves the token buckets of the request log. They never change, so they are in no snapshot and not in the ledger.
+
+use envoy_types::pb::envoy::service::discovery::v3::{
+    DeltaDiscoveryRequest, DeltaDiscoveryResponse, DiscoveryRequest, DiscoveryResponse, Resource,
+};
+use gateway_shared::xds::request_log::{Class, TOKEN_BUCKET_TYPE_URL};
+use prost::{Message as _, Name as _};
+
+/// The version of every bucket, and the nonce of every response. Each stream gets the buckets again.
+const VERSION: &str = "1";
+
+/// The buckets among `names`. A bucket has no name of its own, so it is always wrapped.
+fn resources(names: &[String]) -> impl Iterator<Item = Resource> {
+    let known = names.iter().filter(|name| Class::ALL.iter().any(|class| class.bucket_name() == *name));
+    known.take(Class::ALL.len()).map(|name| Resource {
+        name: name.clone(),
+        version: VERSION.to_owned(),
+        resource: Some(Class::bucket()),
+        ..Resource::default()
+    })
+}
+
+/// The encoded response to a delta request; `None` if it subscribes to no bucket.
+pub(super) fn delta(request: &DeltaDiscoveryRequest) -> Option<Vec<u8>> {
+    let response = DeltaDiscoveryResponse {
+        resources: resources(&request.resource_names_subscribe).collect(),
+        type_url: TOKEN_BUCKET_TYPE_URL.to_owned(),
+        nonce: VERSION.to_owned(),
+        ..DeltaDiscoveryResponse::default()
+    };
+    (!response.resources.is_empty()).then(|| response.encode_to_vec())
+}
+
+/// The encoded response to a state-of-the-world request; `None` if it only acknowledges one.
+pub(super) fn sotw(request: &DiscoveryRequest) -> Option<Vec<u8>> {
+    let resources: Vec<Resource> = resources(&request.resource_names).collect();
+    // The nonce records what was sent, so that a request for more buckets differs from an ACK.
+    let mut names: Vec<&str> = resources.iter().map(|it| it.name.as_str()).collect();
+    names.sort_unstable();
+    let nonce = names.join(",");
+    let wrap = |it: &Resource| envoy_types::pb::google::protobuf::Any {
+        type_url: Resource::type_url(),
+        value: it.encode_to_vec(),
+    };
+    (!resources.is_empty() && nonce != request.response_nonce).then(|| {
+        let response = DiscoveryResponse {
+            version_info: VERSION.to_owned(),
+            resources: resources.iter().map(wrap).collect(),
+            type_url: TOKEN_BUCKET_TYPE_URL.to_owned(),
+            nonce,
+            ..DiscoveryResponse::default()
+        };
+        response.encode_to_vec()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sotw_proxy_gets_a_response_for_each_new_subscription_and_none_for_an_ack() {
+        let respond = |classes: &[Class], response_nonce: &str| {
+            let resource_names = classes.iter().map(|class| class.bucket_name().to_owned()).collect();
+            let request =
+                DiscoveryRequest { resource_names, response_nonce: response_nonce.to_owned(), ..Default::default() };
+            sotw(&request).map(|bytes| DiscoveryResponse::decode(bytes.as_slice()).unwrap())
+        };
+        let first = respond(&[Class::Success], "").unwrap();
+        assert_eq!(respond(&[Class::Success], &first.nonce), None);
+        assert_eq!(respond(&[Class::Success, Class::Failure], &first.nonce).unwrap().resources.len(), 2);
+    }
+}

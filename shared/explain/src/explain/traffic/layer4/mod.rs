@@ -1,0 +1,5 @@
+//! The traffic of TCP, TLS and UDP Routes.
+
+mod backends;
+pub(crate) mod tcp;
+pub(crate) mod udp;
