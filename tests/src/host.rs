@@ -104,6 +104,11 @@ impl Host {
         agent.wait().expect("the agent has ended");
     }
 
+    /// The process ID of the agent, while it runs.
+    pub fn agent_id(&self) -> Option<u32> {
+        self.agent.as_ref().map(Child::id)
+    }
+
     /// Where its API answers.
     pub fn api(&self) -> String {
         format!("unix:{}", self.state().join(HOST_API_SOCKET).display())

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use gateway_shared::api::envoy_gateway::RuntimeFlag;
 use gateway_shared::config::{Config, SecretKey};
-use gateway_shared::names::HOST_API_SOCKET;
+use gateway_shared::names::{HOST_API_SOCKET, HOST_XDS_SOCKET};
 use kube::Client;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
@@ -18,6 +18,7 @@ use super::older_proxies;
 use crate::access::Access;
 use crate::admin::{self, Admin};
 use crate::api::explain_service::ExplainService;
+use crate::api::freshness::Freshness;
 use crate::api::preview::Previews;
 use crate::cluster::{Cluster, ClusterSettings, Feed};
 use crate::evidence::EvidenceSources;
@@ -26,7 +27,6 @@ use crate::evidence::pods::Pods;
 use crate::evidence::rate_limits::RateLimits;
 use crate::evidence::write_time::WriteTimeSource;
 use crate::infra::host::Host;
-use crate::infra::host::plan::XDS_SOCKET;
 use crate::infra::host::ports::Ports;
 use crate::infra::remote;
 use crate::infra::remote::status::{RemoteStatus, Results};
@@ -36,7 +36,7 @@ use crate::program::logging::LogLevel;
 use crate::program::private_files;
 use crate::program::settings::Settings;
 use crate::program::tasks::Tasks;
-use crate::provider::file::Memory;
+use crate::provider::file::{Memory, Scans};
 use crate::provider::{self, Loaded};
 use crate::rate_limit::start::start as start_rate_limit;
 use crate::request_log::store::RequestLog;
@@ -69,6 +69,7 @@ pub(super) struct Components<'s> {
     client: Option<Client>,
     metrics: Metrics,
     request_log: Option<RequestLog>,
+    scans: Scans,
 }
 
 impl<'s> Components<'s> {
@@ -100,9 +101,10 @@ impl<'s> Components<'s> {
             settings.cluster.is_none().then(|| crate::certificates::standalone_oidc_key(state)).flatten();
         let oidc_hmac_key = oidc_hmac_key.map(|key| SecretKey(key.into()));
         let host_envoy = host.and_then(Host::envoy_version);
-        let translation = Config { host_envoy, ..settings.translation.clone() };
+        let translation = Config { host_envoy, host_xds: addresses.xds, ..settings.translation.clone() };
+        let journal = Journal::default();
         let this = Self {
-            request_log: request_log.then(|| RequestLog::new(latest.clone())),
+            request_log: request_log.then(|| RequestLog::new(latest.clone(), journal.clone())),
             latest,
             snapshots: SnapshotCache::new(),
             ledger: Ledger::new(),
@@ -112,12 +114,13 @@ impl<'s> Components<'s> {
             config: Arc::new(Config { module_server, request_log, oidc_hmac_key, ..translation }),
             client,
             metrics: measured,
+            scans: Scans::default(),
         };
         let readers = Readers {
             snapshots: this.snapshots.clone(),
             latest: translated,
             cache: translation::SharedCache::default(),
-            journal: Journal::default(),
+            journal,
             metrics: this.metrics.clone(),
             xds_metrics: this.metrics.with_registry(XdsMetrics::new),
             ports: settings.host.as_ref().map(|host| Arc::new(Mutex::new(Ports::read(host.state_dir.clone())))),
@@ -144,7 +147,7 @@ impl<'s> Components<'s> {
         this.serve_topology_webhook();
         this.start_translation(modules, cluster.as_ref(), readers)?;
         info!(
-            xds = addresses.xds.map_or_else(|| this.socket(XDS_SOCKET).display().to_string(), |it| it.to_string()),
+            xds = addresses.xds.map_or_else(|| this.socket(HOST_XDS_SOCKET).display().to_string(), |it| it.to_string()),
             api = addresses.api.map_or_else(|| this.socket(HOST_API_SOCKET).display().to_string(), |it| it.to_string()),
             admin = %addresses.admin,
             files = ?settings.files,
@@ -172,7 +175,7 @@ impl<'s> Components<'s> {
         let server = XdsServer::new(self.snapshots.clone(), self.ledger.clone(), metrics.clone(), options);
         match listener {
             Some(listener) => tls::serve(server, listener, transport, metrics.clone(), tasks, stop)?,
-            None => tls::serve_socket(server, private_files::listen(&self.socket(XDS_SOCKET))?, tasks, stop),
+            None => tls::serve_socket(server, private_files::listen(&self.socket(HOST_XDS_SOCKET))?, tasks, stop),
         }
         Ok(())
     }
@@ -290,6 +293,10 @@ impl<'s> Components<'s> {
                 client: client.clone(),
                 seen: seen.clone(),
             }),
+            freshness: cluster.map_or_else(
+                || Freshness::Files(self.scans.clone()),
+                |Cluster { client, seen, .. }| Freshness::Cluster(client.clone(), seen.clone()),
+            ),
             configuration: Arc::clone(&settings.file),
             extensions: config.extension_kinds().into(),
             access: match (client, &settings.certificates) {
@@ -352,7 +359,8 @@ impl<'s> Components<'s> {
             return provider::kube::start(client.clone(), settings.watch(), seen.clone(), tasks, stop.clone());
         }
         let memory = settings.host.as_ref().map(|host| Memory::new(host.state_dir.join(LAST_READ))).unwrap_or_default();
-        provider::file::start(settings.files.clone(), self.config.extension_kinds(), memory, tasks, stop.clone())
+        let (known, scans) = (self.config.extension_kinds(), self.scans.clone());
+        provider::file::start(settings.files.clone(), known, memory, scans, tasks, stop.clone())
     }
 
     /// Where objects that proxies rejected are persisted for the next agent.

@@ -64,6 +64,8 @@ pub struct Config {
     pub running_on_host: bool,
     /// The version of the Envoy binary that they run. Only an agent that has found the binary sets this.
     pub host_envoy: Option<EnvoyVersion>,
+    /// Where the xDS server of a standalone agent listens; `None` for the socket in its state directory.
+    pub host_xds: Option<SocketAddr>,
     /// Objects come from a cluster's tenants and proxies run in pods, where loopback has Envoy's admin interface.
     pub protects_loopback: bool,
     /// The input is a user's manifests, which don't include the control plane's own objects. If the proxies' certificate
@@ -143,6 +145,7 @@ impl Config {
             route_hostname_precedence: file.runtime_flag(&RuntimeFlag::RouteHostnamePrecedence),
             running_on_host: file.runs_on_host(),
             host_envoy: None,
+            host_xds: None,
             protects_loopback: file.runs_on_kubernetes() && !file.runs_on_host(),
             input_lacks_control_plane: false,
             envoy_proxy_patch: file.runtime_flag(&RuntimeFlag::EnvoyProxyPatch),

@@ -48,6 +48,8 @@ pub const ENVOY_VERSION: &str = "1.40.2";
 pub const HOST_STATE: &str = ".local/state/envoy-gateway";
 /// The socket in that folder on which it serves the API for `kubectl gateway`.
 pub const HOST_API_SOCKET: &str = "sockets/api.sock";
+/// The socket in that folder on which it serves xDS.
+pub const HOST_XDS_SOCKET: &str = "sockets/xds.sock";
 
 /// The component label of a fleet's objects.
 pub const FLEET_COMPONENT: (&str, &str) = ("app.kubernetes.io/component", "proxy");

@@ -12,7 +12,7 @@ use gateway_ir::served::{RefusedRule, Served};
 use gateway_resources::Resources;
 use gateway_translate::translate::{self, Translation};
 use gateway_xds as xds;
-use gateway_xds::table::Table;
+use gateway_xds::table::{Resource, Table};
 
 /// The result of one pipeline run. Consumers only read it and don't depend on each other.
 #[derive(Clone, Debug, Default)]
@@ -38,17 +38,20 @@ impl Outcome {
 
     /// The Envoy version that the fleet `ir_key` was translated for.
     pub fn envoy_version(&self, ir_key: &str) -> EnvoyVersion {
-        let gateways = self.translation.fleets.get(ir_key).into_iter().flat_map(|fleet| &fleet.gateways);
-        let older = self.resources.older_proxies();
-        let each =
-            gateways.map(|it| older.fleet_version(&self.config, Some(&it.gateway), it.envoy_proxy.as_deref(), drop));
-        each.max().unwrap_or(EnvoyVersion::DEFAULT)
+        envoy_version(&self.resources, &self.config, &self.translation, ir_key)
     }
 
     /// The results of the xDS patches of all fleets.
     pub fn patched(&self) -> impl Iterator<Item = &ir::patch::Patched> {
         self.snapshots.values().flat_map(|snapshot| snapshot.patched.iter())
     }
+}
+
+fn envoy_version(resources: &Resources, config: &Config, translation: &Translation, ir_key: &str) -> EnvoyVersion {
+    let gateways = translation.fleets.get(ir_key).into_iter().flat_map(|fleet| &fleet.gateways);
+    let older = resources.older_proxies();
+    let each = gateways.map(|it| older.fleet_version(config, Some(&it.gateway), it.envoy_proxy.as_deref(), drop));
+    each.max().unwrap_or(EnvoyVersion::DEFAULT)
 }
 
 /// The xDS resources served to one fleet.
@@ -100,6 +103,10 @@ struct FleetCache {
     xds: xds::Cache,
     snapshot: Snapshot,
     extensions: Extensions,
+    is_envoy_outdated: bool,
+    /// The request log's cluster, and the infrastructure that it was made for.
+    log_cluster: Option<Arc<Resource>>,
+    infra: Option<Arc<ir::infra::Infra>>,
 }
 
 /// The extension server state of one fleet.
@@ -120,9 +127,13 @@ struct Extensions {
 /// that are held back or wait for extension servers: those depend on what was served before.
 pub fn run(resources: &Resources, config: &Config, cache: &mut Cache) -> Outcome {
     let translation = translate::translate(resources, config, &mut cache.translation);
-    let options = xds::Options::from(config);
+    let mut options = xds::Options::from(config);
     cache.fleets.retain(|key, _| translation.xds.contains_key(key));
     for (key, ir) in &translation.xds {
+        options.is_envoy_outdated = envoy_version(resources, config, &translation, key) < EnvoyVersion::OLDEST;
+        let infra = translation.fleets.get(key).map(|fleet| &fleet.infra).filter(|_| config.request_log);
+        let fleet = cache.fleets.entry(Arc::clone(key)).or_insert_with(FleetCache::new);
+        options.log_cluster = infra.and_then(|infra| fleet.update_log_cluster(infra, config));
         update_snapshot(key, ir, &options, resources.answers(), cache);
     }
     let snapshots = cache.fleets.iter().map(|(key, fleet)| (Arc::clone(key), fleet.snapshot.clone())).collect();
@@ -138,7 +149,9 @@ fn update_snapshot(
     cache: &mut Cache,
 ) {
     let fleet = cache.fleets.entry(Arc::clone(key)).or_insert_with(FleetCache::new);
-    if !options.extension_servers.is_empty() && !Arc::ptr_eq(&fleet.extensions.answers, answers) {
+    let was_envoy_outdated = std::mem::replace(&mut fleet.is_envoy_outdated, options.is_envoy_outdated);
+    let has_answers = !options.extension_servers.is_empty() && !Arc::ptr_eq(&fleet.extensions.answers, answers);
+    if has_answers || was_envoy_outdated != options.is_envoy_outdated {
         fleet.finish(options, answers);
     }
     let waits = fleet.extensions.draft.is_some() && !fleet.extensions.is_settled;
@@ -170,7 +183,19 @@ impl FleetCache {
             questions: Arc::default(),
             open: Arc::from([]),
         };
-        Self { ir: Arc::default(), xds: xds::Cache::default(), snapshot, extensions: Extensions::default() }
+        let (xds, extensions) = (xds::Cache::default(), Extensions::default());
+        Self { ir: Arc::default(), xds, snapshot, extensions, is_envoy_outdated: false, log_cluster: None, infra: None }
+    }
+
+    /// Updates the request log's cluster and returns it. If it differs, the IR counts as changed.
+    fn update_log_cluster(&mut self, infra: &Arc<ir::infra::Infra>, config: &Config) -> Option<Arc<Resource>> {
+        if self.infra.replace(Arc::clone(infra)).is_none_or(|known| !Arc::ptr_eq(&known, infra)) {
+            let cluster = gateway_infra::log_cluster::log_cluster(infra, config).map(Arc::new);
+            if cluster != self.log_cluster {
+                (self.log_cluster, self.ir) = (cluster, Arc::default());
+            }
+        }
+        self.log_cluster.clone()
     }
 
     /// Applies extension server hooks and patches to the draft, and serves the result once every server has answered.

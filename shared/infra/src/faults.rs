@@ -25,7 +25,7 @@ pub fn unsafe_oidc_keys(infra: &Infra, config: &Config) -> Vec<(&'static str, bo
 }
 
 /// Renders the fleet, and returns the bootstrap of its proxies. `None` if it has no EnvoyProxy, or isn't ours to run.
-fn rendered_bootstrap(infra: &Infra, config: &Config) -> Option<Result<String, Vec<Diagnostic>>> {
+pub(crate) fn rendered_bootstrap(infra: &Infra, config: &Config) -> Option<Result<String, Vec<Diagnostic>>> {
     let fleet = infra.proxy.as_ref().filter(|_| !config.infra_remotely_managed)?;
     let proxy = fleet.config.as_ref()?;
     if config.running_on_host {

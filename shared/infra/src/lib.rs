@@ -4,6 +4,7 @@ pub mod bootstrap;
 pub mod faults;
 mod fleet;
 mod isolation;
+pub mod log_cluster;
 pub mod object;
 mod objects;
 mod patch;

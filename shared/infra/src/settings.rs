@@ -45,8 +45,13 @@ impl Settings {
     /// The name of the xDS server inside the cluster, without a dot at its end.
     pub(super) fn xds_host(&self) -> String {
         let Self { controller_namespace, dns_domain, .. } = self;
-        format!("{XDS_SERVICE}.{controller_namespace}.svc.{dns_domain}")
+        xds_host(controller_namespace, dns_domain)
     }
+}
+
+/// The name of the control plane's Service.
+pub(super) fn xds_host(controller_namespace: &str, dns_domain: &str) -> String {
+    format!("{XDS_SERVICE}.{controller_namespace}.svc.{dns_domain}")
 }
 
 /// The Service of the control plane.

@@ -19,6 +19,7 @@ mod tied_routes;
 mod tls;
 mod translate;
 
+pub use cluster::dns::{dns_names, without_dns_wait};
 pub use cluster::empty::NAME as EMPTY_CLUSTER;
 pub use cluster::external_service::service_cluster;
 pub use extension_hooks::{FAILED_CLOSED, FAILED_OPEN, HookResults, ValidationCache, objects_in, unfit};
@@ -30,6 +31,7 @@ pub use route::action::MISSING_CLUSTER;
 pub use route::misdirected::is_misdirected_host;
 pub use route::retry::RETRY_ON_HEADER;
 pub use table::cache::Cache;
+pub use telemetry::log_cluster::NAME as LOG_CLUSTER;
 pub use telemetry::request_log;
 pub use tied_routes::{plain_name, with_plain_names};
 pub use translate::{Draft, Translated, translate};

@@ -30,6 +30,7 @@ use super::table::route_configuration::{config_head, config_tail};
 use super::table::slots::{common_ends, update};
 use super::table::virtual_hosts::{VIRTUAL_HOSTS, VirtualHosts};
 use super::table::{Resource, ResourceType, Table};
+use super::telemetry::log_cluster;
 use super::tied_routes::{Additions, tie};
 use super::tls::{sds, secrets};
 use crate::http_filters::compression::{compressions, first_of_each_type};
@@ -92,9 +93,9 @@ impl Draft {
         let patch = |table: &mut Table| patched = patches::apply(&ir.envoy_patch_policies, table);
         let mut heard = extension_hooks::apply(ir, options, answers, judged, &mut table, patch);
         let mut additions = Additions::default();
-        additions
-            .logs
-            .extend(options.request_log.then(crate::telemetry::request_log::access_logs).into_iter().flatten());
+        if options.request_log {
+            additions.add_request_log(options.is_envoy_outdated, log_cluster::add(options, &mut table));
+        }
         for port in ports(ir).values() {
             let filter = |it: &&HttpListener| Some((it.core.name.clone(), misdirected::filter(it, &port.http)?));
             additions.first_filters.extend(port.http.iter().filter(|it| it.tls_overlaps).filter_map(filter));

@@ -5,15 +5,11 @@ use std::time::Duration;
 
 use gateway_shared::api::envoy_gateway::behavior::Conventions;
 use gateway_shared::api::envoy_proxy::{EnvoyProxySpec, IpFamily};
-use gateway_shared::infra::bootstrap::{Options, XdsTransport, bootstrap, customize, telemetry};
+use gateway_shared::infra::bootstrap::{Options, bootstrap, customize, telemetry};
 use gateway_shared::infra::{LogLevels, log_levels};
 use gateway_shared::ir::infra::ProxyInfra;
 
 use super::proxy::Proxy;
-
-/// The xDS server's socket in the state directory. Envoys use a path relative to their working directory,
-/// `STATE/fleets/KEY/ID`, because a socket path is limited to 107 bytes.
-pub const XDS_SOCKET: &str = "sockets/xds.sock";
 
 /// Plans the Envoy for `fleet`, with its xDS server at `xds`, or on the state directory's socket if `None`. Also
 /// returns messages about settings that could not be applied.
@@ -25,13 +21,7 @@ pub fn plan(
 ) -> (Proxy, Vec<String>) {
     let nothing = EnvoyProxySpec::default();
     let spec = fleet.config.as_ref().map_or(&nothing, |config| &config.spec);
-    let options = match xds {
-        Some(xds) => Options::on_this_host(reachable(xds), xds.port()),
-        None => Options {
-            transport: XdsTransport::Socket { path: format!("../../../{XDS_SOCKET}") },
-            ..Options::on_this_host("", 0)
-        },
-    };
+    let options = Options::of_host_agent(xds);
     let options = Options { claim_headers_guard: conventions.claim_headers_guard, ..options };
     let options = telemetry::on_this_host(options, fleet, spec);
     let customized = spec.bootstrap.as_ref().map(|said| customize::customized(bootstrap(&options), Some(said)));
@@ -59,15 +49,6 @@ pub fn plan(
             .map_or(drain_timeout, Duration::from_nanos),
     };
     (proxy, left_out)
-}
-
-/// The IP address at which this host reaches a server that listens on `address`.
-fn reachable(address: SocketAddr) -> String {
-    match address {
-        SocketAddr::V4(address) if address.ip().is_unspecified() => "127.0.0.1".to_owned(),
-        SocketAddr::V6(address) if address.ip().is_unspecified() => "::1".to_owned(),
-        address => address.ip().to_string(),
-    }
 }
 
 #[cfg(test)]

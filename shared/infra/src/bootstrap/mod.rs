@@ -150,7 +150,7 @@ fn sds_from_file(name: &str, path: &str) -> Value {
     })
 }
 
-fn xds_cluster(host: &str, port: u16, transport: &XdsTransport) -> Value {
+pub(crate) fn xds_cluster(host: &str, port: u16, transport: &XdsTransport) -> Value {
     let keepalive = json!({ "connection_keepalive": { "interval": "30s", "timeout": "5s" } });
     let mut tls = Document::default();
     tls.set("tls_params", json!({ "tls_maximum_protocol_version": "TLSv1_3" }));

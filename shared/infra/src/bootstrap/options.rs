@@ -1,7 +1,9 @@
 //! The parameters of a bootstrap.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 
+use gateway_api::names::HOST_XDS_SOCKET;
 use gateway_ir::traffic::compression::Compression;
 
 /// The port of the Envoy admin interface inside a proxy container.
@@ -184,6 +186,21 @@ impl Options {
             zone: Some("$(ENVOY_SERVICE_ZONE)".to_owned()),
             max_heap_bytes: None,
             claim_headers_guard: false,
+        }
+    }
+
+    /// The options of an Envoy that a standalone agent runs. The xDS server listens on `xds`, or else on the socket in
+    /// the state directory. Envoy reaches that from its own directory, `STATE/fleets/KEY/ID`, because a socket path is
+    /// limited to 107 bytes.
+    pub fn of_host_agent(xds: Option<SocketAddr>) -> Self {
+        match xds {
+            Some(SocketAddr::V4(xds)) if xds.ip().is_unspecified() => Self::on_this_host("127.0.0.1", xds.port()),
+            Some(SocketAddr::V6(xds)) if xds.ip().is_unspecified() => Self::on_this_host("::1", xds.port()),
+            Some(xds) => Self::on_this_host(xds.ip().to_string(), xds.port()),
+            None => Self {
+                transport: XdsTransport::Socket { path: format!("../../../{HOST_XDS_SOCKET}") },
+                ..Self::on_this_host("", 0)
+            },
         }
     }
 

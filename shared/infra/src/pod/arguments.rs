@@ -59,16 +59,23 @@ pub(crate) fn arguments(
     Ok(arguments)
 }
 
-fn options(fleet: &Fleet<'_>, resources: &ResourceRequirements) -> Options {
-    let metrics = fleet.spec.telemetry.as_ref().and_then(|telemetry| telemetry.metrics.as_ref());
+/// The default options of a proxy container whose xDS server is `host`.
+pub(crate) fn reaching_the_agent(host: &str, service_cluster: String, in_gateway_namespace: bool) -> Options {
     // The trailing dot skips the pod's DNS search domains.
-    let mut options = Options::in_container(format!("{}.", fleet.settings.xds_host()), fleet.service_cluster());
-    if fleet.in_gateway_namespace {
+    let mut options = Options::in_container(format!("{host}."), service_cluster);
+    if in_gateway_namespace {
         options.transport = XdsTransport::ServiceAccountToken {
             trusted_ca_path: format!("/sds/{TRUSTED_CA}"),
             token_path: format!("/sds/{TOKEN}"),
         };
     }
+    options
+}
+
+fn options(fleet: &Fleet<'_>, resources: &ResourceRequirements) -> Options {
+    let metrics = fleet.spec.telemetry.as_ref().and_then(|telemetry| telemetry.metrics.as_ref());
+    let mut options =
+        reaching_the_agent(&fleet.settings.xds_host(), fleet.service_cluster(), fleet.in_gateway_namespace);
     options.ip_family = telemetry::ip_family(&fleet.spec);
     // A port-forward reaches `::1` only on nodes that resolve `localhost` to it, and every pod has `127.0.0.1`.
     if let (true, Admin::Port(port)) = (fleet.settings.ipv6_cluster, &options.admin) {

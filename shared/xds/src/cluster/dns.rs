@@ -8,18 +8,25 @@ use gateway_api::envoy_proxy::IpFamily;
 use gateway_ir::destination::DestinationSetting;
 use gateway_ir::traffic::connection::Dns;
 use gateway_ir::values::local_address;
+use prost::Message as _;
 
-use crate::message::encode::pack;
-use crate::message::pb::cluster::cluster::{ClusterDiscoveryType, CustomClusterType, DnsLookupFamily};
+use crate::message::encode::{encode, pack};
+use crate::message::pb::cluster::Cluster;
+use crate::message::pb::cluster::cluster::{ClusterDiscoveryType, CustomClusterType, DiscoveryType, DnsLookupFamily};
 use crate::message::pb::cncf::core::v3::CidrRange;
+use crate::message::pb::core::{Metadata, address};
+use crate::message::pb::endpoint::lb_endpoint::HostIdentifier;
 use crate::message::pb::extensions::clusters::common::dns::v3::DnsLookupFamily as CommonDnsLookupFamily;
 use crate::message::pb::extensions::clusters::dns::v3::DnsCluster;
 use crate::message::pb::extensions::clusters::dynamic_forward_proxy::v3::ClusterConfig;
 use crate::message::pb::extensions::clusters::dynamic_forward_proxy::v3::cluster_config::ClusterImplementationSpecifier;
 use crate::message::pb::extensions::common::dynamic_forward_proxy::v3::DnsCacheConfig;
 use crate::message::pb::matcher::AddressMatcher;
-use crate::message::values::{duration, uint32};
+use crate::message::values::{boolean, duration, uint32};
+use crate::table::Resource;
 
+/// The name of the cluster type that resolves configured hostnames.
+const DNS_CLUSTER: &str = "envoy.cluster.dns";
 const DEFAULT_REFRESH: Duration = Duration::from_secs(30);
 
 /// The DNS lookup family from the DNS settings, restricted to the backend's IP family.
@@ -64,7 +71,7 @@ pub(super) fn dns_cluster(family: DnsLookupFamily, dns: Option<&Dns>) -> Cluster
         DnsLookupFamily::Auto => CommonDnsLookupFamily::Auto,
     };
     custom(
-        "envoy.cluster.dns",
+        DNS_CLUSTER,
         pack(&DnsCluster {
             dns_refresh_rate: Some(duration(dns.and_then(|dns| dns.dns_refresh_rate).unwrap_or(DEFAULT_REFRESH))),
             respect_dns_ttl: dns.and_then(|dns| dns.respect_dns_ttl).unwrap_or(true),
@@ -72,6 +79,39 @@ pub(super) fn dns_cluster(family: DnsLookupFamily, dns: Option<&Dns>) -> Cluster
             ..DnsCluster::default()
         }),
     )
+}
+
+/// Whether `cluster` resolves its endpoints. Patches may use the older cluster types.
+fn uses_dns(cluster: &Cluster) -> bool {
+    match &cluster.cluster_discovery_type {
+        Some(ClusterDiscoveryType::ClusterType(custom)) => custom.name == DNS_CLUSTER,
+        Some(ClusterDiscoveryType::Type(kind)) => {
+            matches!(DiscoveryType::try_from(*kind), Ok(DiscoveryType::StrictDns | DiscoveryType::LogicalDns))
+        }
+        None => false,
+    }
+}
+
+/// The hostnames that `cluster` resolves, each with the metadata that names its backend.
+pub fn dns_names(cluster: &Cluster) -> impl Iterator<Item = (&str, Option<&Metadata>)> {
+    let groups = cluster.load_assignment.iter().filter(|_| uses_dns(cluster)).flat_map(|it| &it.endpoints);
+    groups.flat_map(|group| {
+        group.lb_endpoints.iter().filter_map(|endpoint| {
+            let HostIdentifier::Endpoint(endpoint) = endpoint.host_identifier.as_ref()? else { return None };
+            let address::Address::SocketAddress(socket) = endpoint.address.as_ref()?.address.as_ref()? else {
+                return None;
+            };
+            socket.address.parse::<IpAddr>().is_err().then_some((socket.address.as_str(), group.metadata.as_ref()))
+        })
+    })
+}
+
+/// `cluster` with `wait_for_warm_on_init: false` and the same version. `None` if it doesn't use DNS, or has that field.
+pub fn without_dns_wait(cluster: &Resource) -> Option<Resource> {
+    Cluster::decode(cluster.body.as_ref()).ok().filter(|it| uses_dns(it) && it.wait_for_warm_on_init.is_none())?;
+    // Appending keeps the fields that `Cluster` lacks.
+    let field = encode(&Cluster { wait_for_warm_on_init: Some(boolean(false)), ..Cluster::default() });
+    Some(Resource { body: [cluster.body.as_ref(), &field].concat().into(), ..cluster.clone() })
 }
 
 /// Discovery of a cluster whose endpoint is the host of each request.

@@ -15,7 +15,7 @@ use gateway_translate::routes::rules::rule_of;
 use gateway_translate::status::places::PolicyAncestors;
 use gateway_translate::status::policies::deciding_fleets;
 use gateway_xds::table::{ResourceType, Table};
-use gateway_xds::{EMPTY_CLUSTER, plain_name, rate_limit_service};
+use gateway_xds::{EMPTY_CLUSTER, LOG_CLUSTER, plain_name, rate_limit_service};
 
 use super::Facts;
 use super::evidence::Known;
@@ -103,6 +103,8 @@ pub(in crate::explain) fn of_fleets<'k>(
         pieces.clusters = facts.table(ir_key).map(|table| names(table, ResourceType::Cluster)).unwrap_or_default();
         // This cluster is meant to have no endpoints.
         pieces.clusters.remove(EMPTY_CLUSTER);
+        // No client's request depends on this one.
+        pieces.clusters.remove(LOG_CLUSTER);
         // The rate limit service's cluster is checked separately.
         pieces.counted = pieces.clusters.remove(rate_limit_service::CLUSTER);
         // Another controller has other clusters of its own. Those of Routes are judged with their Routes.
