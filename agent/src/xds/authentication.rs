@@ -3,7 +3,6 @@
 //! A token identifies a namespace, a service account and a pod. The stream claims a proxy (`node.id`) and a fleet
 //! (`node.cluster`). Nothing is sent unless the two match, so a proxy of one Gateway never sees another's certificates.
 
-use std::collections::HashMap;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,17 +13,27 @@ use gateway_shared::gatewayapi::translate::Translation;
 use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, TokenReviewStatus, UserInfo};
 use kube::api::{ObjectMeta, PostParams};
 use kube::{Api, Client};
+use tokio::sync::watch;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
 use super::node::NodeIdentity;
+use super::token_cache::{LONGEST_USE, Pending, TokenCache};
 use crate::certificates::authority::SERVICE;
 
-/// How long a TokenReview result is cached. A revoked token is refused on new streams after this time.
-const REMEMBERED: Duration = Duration::from_secs(30);
+/// How long a TokenReview result is used.
+#[derive(Clone, Copy)]
+struct Lifetimes {
+    accepted: Duration,
+    /// For a token that was rejected, or couldn't be reviewed.
+    failed: Duration,
+}
 
-/// The maximum number of cached results; further tokens are reviewed every time.
-const REMEMBERED_AT_MOST: usize = 4096;
+/// For xDS streams. A revoked token is refused on new streams after this time.
+const FOR_STREAMS: Lifetimes = Lifetimes { accepted: Duration::from_secs(30), failed: Duration::ZERO };
+
+/// For batches of the request log. They come many times a second, also after an error, and are answered with no data.
+const FOR_LOGS: Lifetimes = Lifetimes { accepted: LONGEST_USE, failed: Duration::from_secs(10) };
 
 /// The timeout for a TokenReview.
 const REVIEW_LIMIT: Duration = Duration::from_secs(5);
@@ -175,7 +184,7 @@ pub type Fleets = dyn Fn(&str) -> Option<Account> + Send + Sync;
 pub struct Authentication {
     review: Arc<Review>,
     fleets: Arc<Fleets>,
-    remembered: Arc<Mutex<HashMap<String, (Instant, Bearer)>>>,
+    reviews: Arc<Mutex<TokenCache<Bearer, Status>>>,
 }
 
 impl std::fmt::Debug for Authentication {
@@ -187,7 +196,7 @@ impl std::fmt::Debug for Authentication {
 impl Authentication {
     /// Uses `review` to verify tokens and `fleets` to look up accounts.
     pub fn new(review: Arc<Review>, fleets: Arc<Fleets>) -> Self {
-        Self { review, fleets, remembered: Arc::default() }
+        Self { review, fleets, reviews: Arc::default() }
     }
 
     /// Verifies tokens for `audience` with the API server's TokenReview API.
@@ -214,38 +223,51 @@ impl Authentication {
     /// # Errors
     /// `UNAUTHENTICATED` when it is refused, `UNAVAILABLE` when the token couldn't be reviewed.
     pub async fn check(&self, metadata: &MetadataMap, node: &NodeIdentity) -> Result<(), Status> {
-        let refused = |refusal: Refusal| Status::unauthenticated(refusal.to_string());
+        self.check_with(FOR_STREAMS, metadata, node).await
+    }
+
+    /// Like [`Self::check`], for a batch of the request log. It uses the result of a review for longer.
+    ///
+    /// # Errors
+    /// As for [`Self::check`].
+    pub async fn check_log(&self, metadata: &MetadataMap, node: &NodeIdentity) -> Result<(), Status> {
+        self.check_with(FOR_LOGS, metadata, node).await
+    }
+
+    async fn check_with(
+        &self,
+        lifetimes: Lifetimes,
+        metadata: &MetadataMap,
+        node: &NodeIdentity,
+    ) -> Result<(), Status> {
         let token = token(metadata).ok_or_else(|| refused(Refusal::NoToken))?;
-        let bearer = match self.remembered(token) {
-            Some(bearer) => bearer,
-            None => {
-                let answer = (self.review)(token.to_owned()).await;
-                let known = answer.map_err(|why| {
-                    Status::unavailable(format!(
-                        "can't verify the token: the TokenReview request to the API server failed: {why}"
-                    ))
-                })?;
-                let bearer = known.map_err(refused)?;
-                self.remember(token, &bearer);
-                bearer
-            }
+        let lifetime = |result: &Result<_, _>| if result.is_ok() { lifetimes.accepted } else { lifetimes.failed };
+        let mut review = {
+            let mut reviews = self.reviews.lock().unwrap_or_else(PoisonError::into_inner);
+            reviews.review(token, Instant::now(), lifetime, || self.start_review(token))
         };
+        let result = review.wait_for(Option::is_some).await.ok().and_then(|result| result.clone());
+        let bearer = result.unwrap_or_else(|| Err(unverified("it was cancelled")))?;
         admit(&bearer, node, (self.fleets)(&node.ir_key).as_ref()).map_err(refused)
     }
 
-    fn remembered(&self, token: &str) -> Option<Bearer> {
-        let remembered = self.remembered.lock().unwrap_or_else(PoisonError::into_inner);
-        let (at, bearer) = remembered.get(token)?;
-        (at.elapsed() < REMEMBERED).then(|| bearer.clone())
+    /// Reviews `token` in a task, so that the result is cached even if the proxy's call times out first.
+    fn start_review(&self, token: &str) -> Pending<Bearer, Status> {
+        let (review, (result, pending)) = ((self.review)(token.to_owned()), watch::channel(None));
+        tokio::spawn(async move {
+            let answer = review.await.map_err(|why| unverified(&why));
+            result.send_replace(Some(answer.and_then(|answer| answer.map_err(refused))));
+        });
+        pending
     }
+}
 
-    fn remember(&self, token: &str, bearer: &Bearer) {
-        let mut remembered = self.remembered.lock().unwrap_or_else(PoisonError::into_inner);
-        remembered.retain(|_, (at, _)| at.elapsed() < REMEMBERED);
-        if remembered.len() < REMEMBERED_AT_MOST {
-            remembered.insert(token.to_owned(), (Instant::now(), bearer.clone()));
-        }
-    }
+fn refused(refusal: Refusal) -> Status {
+    Status::unauthenticated(refusal.to_string())
+}
+
+fn unverified(why: &str) -> Status {
+    Status::unavailable(format!("can't verify the token: the TokenReview request to the API server failed: {why}"))
 }
 
 #[cfg(test)]
@@ -357,5 +379,34 @@ mod tests {
             assert_eq!(status.code(), code, "{header}: {status}");
         }
         assert!(authentication.check(&MetadataMap::new(), &node).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn log_batches_share_one_review_whatever_its_result() {
+        let bearer = Bearer { namespace: "shop".into(), account: "edge".into(), pod: Some("edge-1".into()) };
+        let rejected = Refusal::Invalid("expired".into());
+        for result in [Ok(Ok(bearer)), Ok(Err(rejected)), Err("connection refused".to_owned())] {
+            let is_accepted = matches!(result, Ok(Ok(_)));
+            let (reviews, (respond, responds)) = (Arc::new(Mutex::new(0)), watch::channel(false));
+            let count = Arc::clone(&reviews);
+            let review = move |_: String| -> Answer<Result<Result<Bearer, Refusal>, String>> {
+                *count.lock().unwrap() += 1;
+                let (result, mut responds) = (result.clone(), responds.clone());
+                Box::pin(async move { responds.wait_for(|it| *it).await.map(|_| result).unwrap() })
+            };
+            let authentication = Authentication::new(Arc::new(review), Arc::new(|_: &str| None));
+            let (token, edge) = (carrying("token"), node("edge-1", "shop/edge"));
+            let batch = || authentication.check_log(&token, &edge);
+            // The proxy gives up on its first batch, and sends more while the review runs.
+            assert!(tokio::time::timeout(Duration::from_millis(1), batch()).await.is_err());
+            let concurrent = futures::future::join5(batch(), batch(), batch(), batch(), async { respond.send(true) });
+            let (a, b, c, d, _) = concurrent.await;
+            assert_eq!([a, b, c, d, batch().await].map(|it| it.is_ok()), [is_accepted; 5]);
+            assert!(authentication.check_log(&token, &node("edge-1", "bank/vault")).await.is_err());
+            assert_eq!(*reviews.lock().unwrap(), 1);
+            // A stream doesn't wait for a cached failure to expire.
+            assert_eq!(authentication.check(&token, &edge).await.is_ok(), is_accepted);
+            assert_eq!(*reviews.lock().unwrap(), if is_accepted { 1 } else { 2 });
+        }
     }
 }
