@@ -7,7 +7,7 @@ use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::HOST;
-use hyper::{Method, Request, StatusCode};
+use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use kube::api::Portforwarder;
 use serde::de::DeserializeOwned;
@@ -66,7 +66,14 @@ impl Admin {
     /// # Errors
     /// When the request fails, or the response can't be parsed.
     pub(super) async fn json<T: DeserializeOwned>(&mut self, path: &str) -> Result<T, String> {
-        let body = whole(self.request(Method::GET, path).await?).await?;
+        let response = self.send(Method::GET, path).await?;
+        // Envoy doesn't know a kind of resource until it has created the first, such as routes while it starts.
+        let is_empty = response.status() == StatusCode::NOT_FOUND && path.starts_with("/config_dump?resource=");
+        let body = if is_empty {
+            whole(response.into_body()).await.map(|_| Bytes::from_static(b"{}"))?
+        } else {
+            whole(successful(response, path).await?).await?
+        };
         serde_json::from_slice(&body).map_err(|error| format!("invalid JSON from {path}: {error}"))
     }
 
@@ -97,18 +104,26 @@ impl Admin {
     }
 
     async fn request(&mut self, method: Method, path: &str) -> Result<Incoming, String> {
+        successful(self.send(method, path).await?, path).await
+    }
+
+    async fn send(&mut self, method: Method, path: &str) -> Result<Response<Incoming>, String> {
         self.sender.ready().await.map_err(|error| broke_off(&error))?;
         let request = Request::builder().method(method).uri(path).header(HOST, "localhost").body(Empty::new());
         let request = request.map_err(|error| error.to_string())?;
-        let response = self.sender.send_request(request).await.map_err(|error| broke_off(&error))?;
-        let status = response.status();
-        if status != StatusCode::OK {
-            let body = whole(response.into_body()).await?;
-            let said = String::from_utf8_lossy(&body);
-            return Err(format!("status {status} for {path}: {}", said.lines().next().unwrap_or_default()));
-        }
-        Ok(response.into_body())
+        self.sender.send_request(request).await.map_err(|error| broke_off(&error))
     }
+}
+
+/// The body of the response for `path`, if its status is 200.
+async fn successful(response: Response<Incoming>, path: &str) -> Result<Incoming, String> {
+    let status = response.status();
+    if status != StatusCode::OK {
+        let body = whole(response.into_body()).await?;
+        let said = String::from_utf8_lossy(&body);
+        return Err(format!("status {status} for {path}: {}", said.lines().next().unwrap_or_default()));
+    }
+    Ok(response.into_body())
 }
 
 async fn whole(body: Incoming) -> Result<Bytes, String> {

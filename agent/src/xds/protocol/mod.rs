@@ -8,6 +8,7 @@ pub mod push;
 pub mod references;
 pub mod rejection;
 pub mod sotw;
+pub(super) mod startup;
 pub mod stream;
 pub mod subscription;
 pub(super) mod usage;

@@ -60,6 +60,7 @@ impl Stream {
     /// snapshot and at [`Self::next_deadline`].
     pub fn poll(&mut self, now: Instant) -> Option<Push> {
         self.types.values_mut().for_each(|state| state.try_again(now));
+        self.follow_startup(now);
         loop {
             let before = self.open_ends();
             for kind in ResourceType::ALL {
@@ -72,6 +73,15 @@ impl Stream {
                 return None;
             }
         }
+    }
+
+    /// Resends the clusters that keep a starting proxy from listening.
+    fn follow_startup(&mut self, now: Instant) {
+        let Some(clusters) = self.types.get_mut(&ResourceType::Cluster) else { return };
+        let is_acknowledged = self.snapshot.is_some() && !clusters.owes_answer && clusters.in_flight.is_empty();
+        let again = self.startup.advance(&clusters.known, is_acknowledged, now);
+        clusters.asked.extend(again.iter().cloned());
+        clusters.dirty.extend(again);
     }
 
     fn open_ends(&self) -> usize {
@@ -97,8 +107,13 @@ impl Stream {
         let (mut updates, mut removals) = state.sort(kind, &snapshot, &gate, dialect);
         if kind == ResourceType::Listener && !removals.is_empty() && state.held.values().any(|hold| !hold.removal) {
             // One listener may take over another's address, so the removal and the addition go in one response.
+            let until = state.held.values().filter_map(|hold| hold.until).min();
+            // A listener from an earlier stream may have any address.
+            if let Some(holder) = removals.iter().find(|it| state.known.get(it).is_some_and(|it| it.body.is_empty())) {
+                let hold = Hold { removal: false, because: Because::AddressInUse(Arc::clone(holder)), until };
+                state.held.extend(updates.drain(..).map(|it| (Arc::clone(&it.name), hold.clone())));
+            }
             for name in removals.drain(..) {
-                let until = state.held.values().filter_map(|hold| hold.until).min();
                 state.held.insert(name, Hold { removal: true, because: Because::AdditionsWait, until });
             }
         }
@@ -160,7 +175,8 @@ impl Stream {
         let warming: Vec<_> =
             items.iter().filter(|_| kind == ResourceType::Cluster).filter_map(|it| it.after.clone()).collect();
         let replaced: Vec<_> = items.iter().filter_map(|it| replaces_unknown(kind, it)).collect();
-        let resources = if full { state.known.iter().cloned().collect() } else { updates };
+        let mut resources = if full { state.known.iter().cloned().collect() } else { updates };
+        resources.iter_mut().filter(|_| kind == ResourceType::Cluster).for_each(|it| self.startup.adapt(it));
         let flight = Flight { nonce: nonce.clone(), version: version_info.clone(), sent_at: now, items };
         state.in_flight.push_back(flight);
         self.send_again(ResourceType::Endpoints, &warming);

@@ -14,6 +14,7 @@ use gateway_shared::xds::table::{Change, Resource, ResourceType, TypeTable};
 use crate::xds::cache::Snapshot;
 use crate::xds::protocol::hold::Hold;
 use crate::xds::protocol::rejection::{self, Verdict};
+use crate::xds::protocol::startup::Startup;
 use crate::xds::protocol::subscription::{Shift, Subscription};
 
 /// How a stream behaves.
@@ -188,6 +189,7 @@ pub struct Stream {
     pub(super) responses: u64,
     /// A lazily filled cache of what old versions of rejected resources refer to.
     pub(super) usages: Vec<Usage>,
+    pub(super) startup: Startup,
 }
 
 impl Stream {
@@ -201,6 +203,7 @@ impl Stream {
             has_replaced_unknown: false,
             responses: 0,
             usages: Vec::new(),
+            startup: if behaviour.ordered { Startup::Loading } else { Startup::Done },
         }
     }
 
@@ -222,7 +225,8 @@ impl Stream {
         let held = self.types.values().flat_map(|state| state.held.values()).filter_map(|hold| hold.until);
         let rejected = self.types.values().flat_map(|state| state.rejected.values());
         let retries = rejected.filter_map(|it| if let Retry::At(at) = it.retry { Some(at) } else { None });
-        held.chain(retries).min()
+        let start = if let Startup::Warming(until) = self.startup { Some(until) } else { None };
+        held.chain(retries).chain(start).min()
     }
 
     /// What is not sent yet, and why.
@@ -272,6 +276,9 @@ impl Stream {
         if first {
             // The new type adds names that other resources may mention.
             self.usages.clear();
+        }
+        if kind == ResourceType::Listener {
+            self.startup = Startup::Done;
         }
         (self.types.entry(kind).or_default(), first)
     }

@@ -70,6 +70,14 @@ impl Pieces {
         buffer.extend(head);
         Some(Self { layout, buffer, shared: None, resources: resources.into_iter() })
     }
+
+    /// A message that is already encoded; `None` if it exceeds gRPC's limit.
+    pub fn encoded(message: &[u8], dialect: Dialect) -> Option<Self> {
+        let buffer = [&[0], u32::try_from(message.len()).ok()?.to_be_bytes().as_slice(), message].concat();
+        // Without resources, the layout is never used.
+        let layout = Layout { dialect, kind: ResourceType::Runtime };
+        Some(Self { layout, buffer, shared: None, resources: Vec::new().into_iter() })
+    }
 }
 
 impl Iterator for Pieces {

@@ -5,3 +5,4 @@ mod delta;
 mod model;
 mod ordering;
 mod sotw;
+mod startup;

@@ -295,3 +295,12 @@ fn removal_of_everything_goes_backwards() {
     assert_eq!(client.ack(Route), ["cluster -a"]);
     assert_eq!(client.ack(Cluster), ["endpoints -a"]);
 }
+
+/// The new listener `b` may have the address of `a`, which the agent no longer knows.
+#[test]
+fn no_listener_is_added_before_the_removal_of_one_from_an_earlier_stream() {
+    let mut client = settled(Dialect::Delta, &["cluster x 1", "listener a 1"]);
+    let sent = client.come_back_to(&["cluster x 1", "cluster y 1", "listener b 1", "listener tcp 1 y"]);
+    assert!(sent.iter().all(|line| !line.starts_with("listener")), "{sent:?}");
+    assert_eq!(client.ack(Cluster), ["listener +b +tcp -a"]);
+}

@@ -210,6 +210,8 @@ fn missing(facts: &Facts<'_>, ir_key: &str, gateways: &[String], connected: usiz
         let trouble = trouble.unwrap_or_else(|| "scaled to zero".to_owned());
         return Some(nobody(gateways, ProxyState::Missing, trouble));
     }
+    // During a rollout, more proxies are ready than desired.
+    let wanted = wanted.max(delivery::proxies(facts, ir_key).map_or(0, <[_]>::len));
     let short = wanted.checked_sub(connected).filter(|short| *short > 0)?;
     let are = if short == 1 { "isn't" } else { "aren't" };
     let trouble = trouble.map(|trouble| format!(": {trouble}")).unwrap_or_default();
@@ -250,14 +252,20 @@ pub fn is_made_for(envoy: &str) -> bool {
 }
 
 /// The name of a resource of `kind` that is warming at a proxy, with a description.
-fn warming(proxy: &ProxyFacts, kind: ResourceType) -> Option<(&str, String)> {
+fn warming<'p>(
+    facts: &Facts<'_>,
+    table: &Table,
+    proxy: &'p ProxyFacts,
+    kind: ResourceType,
+) -> Option<(&'p str, String)> {
     let Some(Known::Is(admin)) = &proxy.admin else { return None };
     let (names, what) = match kind {
         ResourceType::Cluster => (&admin.warming_clusters, "endpoints, a certificate or its first health check"),
         ResourceType::Listener => (&admin.warming_listeners, "routes or a certificate"),
         ResourceType::Endpoints | ResourceType::Secret | ResourceType::Route | ResourceType::Runtime => return None,
     };
-    let name = names.first()?;
+    let usual = || Some((names.first()?.as_str(), what.to_owned()));
+    let (name, what) = super::traffic::waiting::first(facts, table, admin, kind).or_else(usual)?;
     Some((name, format!("{name}{} waits for {what}", more(names.len() - 1, kind.label()))))
 }
 
@@ -297,7 +305,7 @@ fn served(facts: &Facts<'_>, ir_key: &str, kind: ResourceType, proxy: &ProxyFact
     }
     let object = |names: &str| names.split(' ').find_map(|name| Some(origin(facts, name)?.0));
     // Envoy ACKs no clusters while one is warming, so warming is more informative than the missing ACK.
-    if let Some((name, why)) = warming(proxy, kind) {
+    if let Some((name, why)) = warming(facts, table, proxy, kind) {
         return ServedType { state: ProxyState::Warming, why, blame: object(name), ..known };
     }
     if acked.as_ref() == Some(&wants) {
