@@ -28,8 +28,7 @@ enum Tool {
     /// Measures the time and memory that the plugin needs for large inputs.
     BenchPlugin,
     BenchProxies(bench_proxies::Args),
-    /// Measures what the request log costs the agent and Envoy.
-    BenchRequests,
+    BenchRequests(bench_requests::Args),
     EnvoyAccepts(envoy_accepts::Asked),
     Fuzz(fuzz::Asked),
     Soak(soak::Args),
@@ -43,7 +42,7 @@ fn main() -> anyhow::Result<ExitCode> {
         Tool::BenchAnswers => bench_answers::run().map(|()| true)?,
         Tool::BenchPlugin => bench_plugin::run().map(|()| true)?,
         Tool::BenchProxies(args) => runtime()?.block_on(bench_proxies::run(&args)).map(|()| true)?,
-        Tool::BenchRequests => runtime()?.block_on(bench_requests::run()).map(|()| true)?,
+        Tool::BenchRequests(args) => runtime()?.block_on(bench_requests::run(&args)).map(|()| true)?,
         Tool::EnvoyAccepts(asked) => runtime()?.block_on(envoy_accepts::run(&asked))? == 0,
         Tool::Fuzz(asked) => return fuzz::run(&asked),
         Tool::Soak(args) => runtime()?.block_on(soak::run(&args))?,

@@ -36,7 +36,16 @@ impl Process {
         self.times(13)
     }
 
-    /// The same for the child processes that it has waited for.
+    /// The CPU time of its running threads in seconds, as the scheduler counts it in nanoseconds.
+    pub(crate) fn exact_cpu(&self) -> anyhow::Result<f64> {
+        let threads = std::fs::read_dir(format!("{}/task", self.0))?.flatten();
+        let stats = threads.filter_map(|thread| std::fs::read_to_string(thread.path().join("schedstat")).ok());
+        let nanoseconds: f64 = stats.filter_map(|stat| stat.split(' ').next()?.parse::<f64>().ok()).sum();
+        ensure!(nanoseconds > 0.0, "the kernel has no scheduler statistics");
+        Ok(nanoseconds / 1e9)
+    }
+
+    /// The CPU time of the child processes that it has waited for, like [`Self::cpu`].
     pub(crate) fn cpu_of_children(&self) -> anyhow::Result<f64> {
         self.times(15)
     }
