@@ -22,6 +22,8 @@ fn compile() -> Result<(), String> {
     ];
     let descriptors = protox::compile(apis, ["."]).map_err(|error| format!("{error:?}"))?;
     let settings = tonic_prost_build::configure().build_transport(false).bytes(".envoygateway").bytes(".opentelemetry");
+    // It holds a private key.
+    let settings = settings.skip_debug([".gateway.agent.v1.ClientTls"]);
     // Equal requests must have equal bytes.
     settings.btree_map(".envoygateway.remoteinfra").compile_fds(descriptors).map_err(|error| error.to_string())
 }

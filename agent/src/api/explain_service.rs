@@ -21,16 +21,16 @@ use gateway_shared::explain::report::API_VERSION;
 use gateway_shared::explain::{explain, proxies, resolve, status};
 use gateway_shared::proto::v1::agent_server::{Agent, AgentServer};
 use gateway_shared::proto::v1::{
-    ConnectedProxy, ConnectedRequest, ConnectedResponse, DumpRequest, DumpedResource, ExplainRequest, ExplainResponse,
-    GraphRequest, GraphResponse, JourneyRequest, JourneyResponse, PreviewRequest, PreviewResponse, ProxiesRequest,
-    ProxiesResponse, SendRequest, StatusRequest, StatusResponse, Target, TraceRequest, TraceResponse, VersionRequest,
-    VersionResponse,
+    ClientTls, ConnectedProxy, ConnectedRequest, ConnectedResponse, DumpRequest, DumpedResource, ExplainRequest,
+    ExplainResponse, GraphRequest, GraphResponse, JourneyRequest, JourneyResponse, PreviewRequest, PreviewResponse,
+    ProxiesRequest, ProxiesResponse, SendRequest, StatusRequest, StatusResponse, Target, TraceRequest, TraceResponse,
+    VersionRequest, VersionResponse,
 };
 use gateway_shared::trace::journey::Journey;
-use gateway_shared::trace::live::ProxyResult;
+use gateway_shared::trace::live::{Probe, ProxyResult};
 use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Request as Asked;
-use gateway_shared::trace::{Unclear, live, trace};
+use gateway_shared::trace::{Unclear, live, predict, trace};
 use gateway_shared::xds::message::json::to_json;
 use gateway_shared::xds::table::ResourceType;
 use tokio_stream::Stream;
@@ -38,18 +38,15 @@ use tonic::{Request, Response, Status};
 
 use crate::access::authorization::Right;
 use crate::access::{Access, Visitor, fleets, listing, suggestions, tracing};
+use crate::api::freshness::Freshness;
 use crate::api::preview::Previews;
+use crate::api::trace_request::{Wanted, patience};
 use crate::evidence::EvidenceSources;
+use crate::evidence::live::Client;
 use crate::evidence::write_time::WriteTimeSource;
 use crate::provider::{Identity, Loaded};
 use crate::translation::journal::Journal;
 use crate::translation::{Latest, Translated};
-
-/// The maximum timeout for a request that is sent through a proxy.
-const PATIENCE: Duration = Duration::from_secs(60);
-
-/// Time reserved on top of that timeout for authorization, the rest of the response, and the access log.
-const AROUND: Duration = Duration::from_secs(4);
 
 /// The maximum request size in bytes. Some requests contain manifests.
 const REQUEST_LIMIT: usize = 32 << 20;
@@ -69,6 +66,8 @@ pub struct ExplainService {
     pub journal: Journal,
     /// Looks up when objects were written.
     pub authors: WriteTimeSource,
+    /// Compares the translation with the current objects.
+    pub freshness: Freshness,
     /// Previews the effect of manifests.
     pub previews: Previews,
     /// The configuration file that the agent runs with.
@@ -155,7 +154,7 @@ impl ExplainService {
     async fn follow(&self, visitor: &Visitor, wanted: &mut Wanted, results: Vec<ProxyResult>) -> Result<Trace, Status> {
         let translated = self.translated().await?;
         let Wanted { request, gateway } = &*wanted;
-        let way = match about(&translated, |facts| trace(facts, request, gateway.as_ref())) {
+        let way = match about(&translated, |facts| predict(facts, request, gateway.as_ref())) {
             Ok(way) => way,
             Err(unclear) => self.told_apart(visitor, &translated, request, unclear).await?,
         };
@@ -169,7 +168,7 @@ impl ExplainService {
         let objects: Vec<_> = taken.iter().cloned().collect();
         let mut concern = about(&translated, |facts| concern::of_objects(facts, taken));
         if !way.fleet.is_empty() {
-            concern.entry(way.fleet.into()).or_insert(Clusters::Unasked);
+            concern.entry(way.fleet.into()).or_insert(Clusters::Named(BTreeSet::new()));
         }
         let Wanted { request, gateway } = wanted.clone();
         self.answer_about(&objects, translated, concern, nameable, move |facts| {
@@ -193,7 +192,7 @@ impl ExplainService {
         concern.values_mut().for_each(|clusters| *clusters = Clusters::Unasked);
         let request = request.clone();
         let way = self.answer(Arc::clone(translated), concern, Nameable::Everything, move |facts| {
-            Ok(trace(facts, &request, None))
+            Ok(predict(facts, &request, None))
         });
         match way.await? {
             Ok(way) => Ok(way),
@@ -202,38 +201,21 @@ impl ExplainService {
     }
 }
 
-/// A request to trace, and the Gateway it is for.
-#[derive(Clone)]
-struct Wanted {
-    request: Asked,
-    gateway: Option<ObjectKey>,
-}
-
-impl Wanted {
-    fn read(TraceRequest { request, gateway }: TraceRequest) -> Result<Self, Status> {
-        let request = serde_json::from_slice(&request)
-            .map_err(|error| Status::invalid_argument(format!("can't parse the request: {error}")))?;
-        let gateway = gateway.split_once('/').map(|(namespace, name)| ObjectKey::new(namespace, name));
-        Ok(Self { request, gateway })
-    }
-}
-
-/// The timeout for the proxy's response, given an overall timeout of `milliseconds` (0 for none).
-fn patience(milliseconds: u64) -> Duration {
-    let whole = if milliseconds == 0 { PATIENCE } else { Duration::from_millis(milliseconds) };
-    whole.saturating_sub(AROUND).clamp(Duration::from_secs(1), PATIENCE)
-}
-
 #[tonic::async_trait]
 impl Agent for ExplainService {
     async fn explain(&self, request: Request<ExplainRequest>) -> Result<Response<ExplainResponse>, Status> {
-        let (visitor, ExplainRequest { targets, all }) = self.receive(request).await?;
+        let (visitor, ExplainRequest { targets, all, check_freshness }) = self.receive(request).await?;
         let questions =
             targets.iter().map(|target| question(target, all, &self.extensions)).collect::<Result<Vec<_>, _>>()?;
         for Question { kind, key, all: _ } in &questions {
             visitor.needs(&Right::get(*kind, &key.namespace, &key.name)).await?;
         }
         let nameable = suggestions::nameable(&visitor, &questions).await?;
+        let behind = if check_freshness {
+            Some(self.freshness.behind(&self.latest, &questions).await.unwrap_or_default())
+        } else {
+            None
+        };
         let translated = self.translated().await?;
         let concern = about(&translated, |facts| concern::of_questions(facts, &questions));
         let objects: Vec<_> = questions.iter().map(|question| (question.kind, question.key.clone())).collect();
@@ -241,7 +223,7 @@ impl Agent for ExplainService {
             let reports = questions.iter().map(|question| json(&explain(question, facts)));
             reports.collect::<Result<_, _>>()
         });
-        Ok(Response::new(ExplainResponse { reports: reports.await? }))
+        Ok(Response::new(ExplainResponse { reports: reports.await?, behind }))
     }
 
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
@@ -296,16 +278,22 @@ impl Agent for ExplainService {
     }
 
     async fn send(&self, request: Request<SendRequest>) -> Result<Response<TraceResponse>, Status> {
-        let (visitor, SendRequest { trace, all_proxies, milliseconds }) = self.receive(request).await?;
+        let (visitor, SendRequest { trace, all_proxies, milliseconds, tls }) = self.receive(request).await?;
         let mut wanted = Wanted::read(trace.unwrap_or_default())?;
+        wanted.request.client_certificate = tls.as_ref().is_some_and(|tls| !tls.certificate.is_empty());
         let followed = self.follow(&visitor, &mut wanted, Vec::new()).await?;
         tracing::may_send(&followed, &visitor).await?;
         let translated = self.translated().await?;
         let Wanted { request, gateway } = &wanted;
         let sent = match about(&translated, |facts| live::target(facts, request, gateway.as_ref())) {
+            Ok(target) if tls.is_none() && target.probe != Probe::Request => {
+                Err(format!("port {} doesn't serve HTTP; upgrade the plugin to probe it", request.port))
+            }
             Ok(target) => {
-                let patience = patience(milliseconds);
-                self.evidence.send(&translated.outcome, &target, request, all_proxies, patience).await
+                // A plugin without TLS settings doesn't expect the chain to be verified.
+                let tls = tls.unwrap_or(ClientTls { insecure: true, ..ClientTls::default() });
+                let client = Client::new(request, &tls, patience(milliseconds)).map_err(Status::invalid_argument)?;
+                self.evidence.send(&translated.outcome, &target, &client, all_proxies).await
             }
             Err(why) => Err(why),
         };

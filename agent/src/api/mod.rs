@@ -2,9 +2,10 @@
 //! authenticated callers.
 
 pub mod explain_service;
-mod inspect_service;
 pub mod freshness;
+mod inspect_service;
 pub mod preview;
+mod trace_request;
 
 use std::path::PathBuf;
 

@@ -4,13 +4,13 @@ use axum::body::Bytes;
 use axum::response::Html;
 use gateway_shared::proto::v1::TraceRequest;
 use gateway_shared::proto::v1::agent_server::Agent as _;
-use gateway_shared::trace::report::{Backend, Considered, Trace};
+use gateway_shared::trace::report::{Backend, Considered, Rating, Trace};
 use gateway_shared::trace::request::Request;
 use maud::{Markup, html};
 use tonic::Status;
 
 use super::api_client::{PageClient, Refused, read};
-use super::frame::{Tab, frame, mark, named};
+use super::frame::{Tab, code, frame, mark, named};
 use super::object::with_code;
 
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
@@ -92,11 +92,19 @@ fn form(typed: &Typed, wrong: Option<&str>) -> Markup {
 fn found(trace: &Trace) -> Markup {
     let at = trace.gateway.as_ref().map(named);
     let shown = trace.considered.iter().filter(|it| trace.winner().is_none() || it.taken || it.fits || it.unsure);
+    let (class, sign) = match trace.rating() {
+        Rating::Success => ("serving", "✓"),
+        Rating::Warning => ("warning", "‼"),
+        Rating::Neutral => ("neutral", "·"),
+        Rating::Unknown => ("unknown", "?"),
+        Rating::Failure => ("broken", "✗"),
+    };
     html! {
         section.found aria-labelledby="answer" {
             h2 #answer {
-                @if trace.is_well() { (mark("serving", "✓", &trace.answer.text)) } @else { (mark("broken", "✗", &trace.answer.text)) }
+                (mark(class, sign, &trace.conditional_answer()))
             }
+            @if let Some(why) = &trace.unknown { p.cause { "Not confirmed, because " (why) } }
             @if let Some(cause) = trace.cause.as_ref().filter(|cause| **cause != trace.answer.text) { p.cause { (cause) } }
             dl.fix { @for (index, way) in trace.fix.iter().enumerate() {
                 div { dt { @if index == 0 { "fix" } @else { "or" } } dd { (with_code(&way.text)) } }
@@ -106,12 +114,14 @@ fn found(trace: &Trace) -> Markup {
                     @if let Some(at) = at { (at) } @else if trace.host.is_some() { "a Gateway you are not allowed to read" } @else { "no Gateway" }
                     @if !trace.listener.is_empty() { ", listener " (trace.listener) }
                 } }
+                @for requirement in &trace.requires { div { dt { "requires" } dd { (with_code(&requirement.text)) } } }
                 @if let Some(host) = &trace.host { div { dt { "host" } dd { (host) } } }
                 @for route in shown.take(10) { div { dt { "route" } dd { (considered(route)) } } }
                 @if let Some(client) = &trace.client { div { dt { "client" } dd { (client) } } }
-                @for filter in &trace.filters { div { dt { "filter" } dd { @if filter.unsure { "? " } (filter.does) } } }
+                @for filter in &trace.filters { div { dt { "filter" } dd { @if filter.unsure { "? " } (filter.does) @for detail in &filter.details { "; " (with_code(detail)) } } } }
                 @for change in &trace.changes { div { dt { "change" } dd { (change) } } }
                 @for one in &trace.backends { div { dt { "backend" } dd { (backend(one, trace.backends.len())) } } }
+                @for finding in trace.other_findings() { div { dt { "finding" } dd { (finding.cause) " " (code(&finding.code)) } } }
             }
         }
     }
@@ -129,7 +139,7 @@ fn considered(route: &Considered) -> Markup {
 }
 
 fn backend(backend: &Backend, of: usize) -> Markup {
-    let Backend { name, cluster: _, percent, endpoints, trouble, notes } = backend;
+    let Backend { name, cluster: _, percent, endpoints, trouble, panic_mode: _, notes } = backend;
     html! {
         @if of > 1 { (percent) " % to " }
         (name)

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use gateway_shared::explain::facts::concern::{Clusters, Concern};
 use gateway_shared::pipeline::Outcome;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
 use super::EvidenceSources;
 use super::admin::{Admin, Forwarding};
-use super::one_request::Stream;
 use super::pods::{ADMIN_PORT, PodName, Pods};
 use crate::infra::admin_client::AdminAddress;
 
@@ -18,6 +18,10 @@ pub(super) enum Proxy<'w> {
     Here { admin: AdminAddress, log: PathBuf },
     Pod { pods: &'w Pods, pod: PodName },
 }
+
+/// A connection, as a trait object.
+pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
 /// An open connection.
 pub(super) struct Open {

@@ -28,6 +28,15 @@ Examples:
   # Also send the request through each proxy, and compare the responses with the prediction:
   {name} trace http://shop.example.com/cart --live --all-proxies
 
+  # Make a gRPC call with an empty message, and show its status:
+  {name} trace grpc://shop.example.com/shop.v1.Cart/Get --live
+
+  # Connect to a TCP route:
+  {name} trace tcp://db.example.com:5432 --live
+
+  # Present a client certificate, and verify the server's certificate:
+  {name} trace https://shop.example.com/cart --live --cert client.crt --key client.key --cacert ca.crt
+
   # Show how long recent changes to a Route took to reach the proxies, then follow the next change:
   {name} trace httproute/checkout -n shop --follow
 
@@ -35,7 +44,8 @@ Without --live, no request is sent: the result is computed from the Envoy config
 reaches the backend. Methods other than GET and HEAD can change data there.
 ")]
 pub struct Trace {
-    /// URL to trace, with an optional method before it (GET if omitted). Or TYPE/NAME, to trace changes to an object
+    /// URL to trace (http, https, grpc, grpcs, ws, wss, tcp, tls or udp), with an optional method before it (GET if
+    /// omitted). Or TYPE/NAME, to trace changes to an object
     #[arg(value_name = "[METHOD] URL", num_args = 1..=2, required_unless_present = "cases")]
     pub request: Vec<String>,
 
@@ -47,13 +57,17 @@ pub struct Trace {
     #[arg(long, value_name = "NAMESPACE/NAME")]
     pub gateway: Option<String>,
 
-    /// TLS server name (SNI) [default: the host]
+    /// TLS server name (SNI) [default: the host, or none if the URL has an IP address]
     #[arg(long = "tls-sni", value_name = "NAME")]
     pub server_name: Option<String>,
 
     /// Source IP address of the connection: the client, or a load balancer in front of the proxies
     #[arg(long, value_name = "IP", conflicts_with = "live")]
     pub client: Option<IpAddr>,
+
+    /// How the client connects.
+    #[command(flatten)]
+    pub connection: ClientConnection,
 
     /// Send the request, without a body, and report the result. Methods other than GET and HEAD can change data
     #[arg(long, conflicts_with_all = ["cases", "input", "follow"])]
@@ -102,4 +116,32 @@ pub struct Trace {
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]
     pub output: Format,
+}
+
+/// The client's TLS settings and PROXY header. The flags have the names that curl gives them.
+#[derive(Debug, Args)]
+pub struct ClientConnection {
+    /// Client certificate in PEM, with its private key unless --key is set
+    #[arg(long, value_name = "FILE", conflicts_with = "cases")]
+    pub cert: Option<PathBuf>,
+
+    /// Private key of the client certificate, in PEM. With --live it is sent to the agent, which doesn't store it
+    #[arg(long, value_name = "FILE", requires = "cert")]
+    pub key: Option<PathBuf>,
+
+    /// CA certificates in PEM. The trace fails unless the server's certificate chain leads to one of them
+    #[arg(long, value_name = "FILE", requires = "live")]
+    pub cacert: Option<PathBuf>,
+
+    /// Do not verify the server's certificate
+    #[arg(long, requires = "live", conflicts_with = "cacert")]
+    pub insecure: bool,
+
+    /// Begin the connection with a PROXY protocol header, as a load balancer does
+    #[arg(long, conflicts_with = "cases")]
+    pub haproxy_protocol: bool,
+
+    /// Client address in the PROXY protocol header. Implies --haproxy-protocol
+    #[arg(long, value_name = "IP", conflicts_with_all = ["cases", "client"])]
+    pub haproxy_clientip: Option<IpAddr>,
 }

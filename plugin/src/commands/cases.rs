@@ -81,12 +81,16 @@ impl Expected {
             let foretold = (trace.answer.status.unwrap_or(otherwise), trace.answer.text.clone());
             let came = |observed: &Observed| match &observed.response {
                 Some(response) => (response.status, format!("{} from {}", response.status, observed.proxy)),
+                None if observed.connection.is_some() => (200, format!("a connection through {}", observed.proxy)),
                 None => (0, format!("no response from {}", observed.proxy)),
             };
             // Observed responses take precedence over the prediction.
             let answers = if trace.live.is_empty() { vec![foretold] } else { trace.live.iter().map(came).collect() };
             let others = answers.into_iter().filter(|(got, text)| *got != status || text.is_empty());
             wrong.extend(others.map(|(_, text)| format!("expected status {status}, got {text}")));
+        }
+        if self.is_any() {
+            wrong.extend(trace.live.iter().filter_map(|observed| observed.problem.clone()));
         }
         let object =
             |route: &Considered| route.object.as_ref().map_or_else(|| "another Route".to_owned(), |it| it.key());

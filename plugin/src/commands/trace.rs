@@ -1,13 +1,16 @@
 //! `trace`: which Route matches a request, and what responds to it.
 
+use std::path::PathBuf;
+
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::explain::facts::Facts;
 use gateway_shared::explain::question::Kind;
-use gateway_shared::trace::report::{Observed, Trace as Report};
+use gateway_shared::proto::v1::ClientTls;
+use gateway_shared::trace::report::{Observed, Rating, Trace as Report};
 use gateway_shared::trace::request::Request;
 
 use crate::args::output::{Document, Format};
-use crate::args::trace::Trace;
+use crate::args::trace::{ClientConnection, Trace};
 use crate::client::{Live, local, tell_gaps};
 use crate::commands::cases::{Case, Checked, Expected};
 use crate::commands::journey;
@@ -35,6 +38,7 @@ pub fn run(asked: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
         gateway,
         server_name,
         client,
+        connection,
         live,
         all_proxies,
         namespace,
@@ -88,7 +92,14 @@ pub fn run(asked: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
         }
         let doubts = |it: &Checked| {
             let without_agent = it.trace.source.iter().flat_map(|source| &source.unknown);
-            it.trace.redacted.iter().chain(without_agent).cloned().collect::<Vec<_>>().join("; ")
+            it.trace
+                .redacted
+                .iter()
+                .chain(&it.trace.unknown)
+                .chain(without_agent)
+                .cloned()
+                .collect::<Vec<_>>()
+                .join("; ")
         };
         let (unknown, known): (Vec<_>, Vec<_>) = results.iter().partition(|it| !doubts(it).is_empty());
         unknown.iter().for_each(|it| printer.warning(&format!("{}: {}", it.name, doubts(it))));
@@ -101,13 +112,25 @@ pub fn run(asked: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
         [url] => ("GET", url.as_str()),
         _ => return Err(usage("no request given: pass a URL".to_owned())),
     };
-    let request = Request::parse(method, url, headers, server_name.as_deref()).map_err(usage)?.from(*client);
+    let mut request = Request::parse(method, url, headers, server_name.as_deref()).map_err(usage)?;
+    request.from = client.or(connection.haproxy_clientip);
+    request.proxy_header = connection.haproxy_protocol || connection.haproxy_clientip.is_some();
+    request.client_certificate = connection.cert.is_some();
+    if !request.secure && (connection.cert.is_some() || connection.cacert.is_some()) {
+        return Err(usage("--cert and --cacert need a URL with TLS, such as https://".to_owned()));
+    }
+    let tls = client_tls(connection, reader)?;
     let found = match &source {
-        Source::Agent(client) if *live => client.agent()?.send(&request, gateway.as_ref(), *all_proxies)?,
+        Source::Agent(client) if *live => client.agent()?.send(&request, gateway.as_ref(), tls, *all_proxies)?,
         _ => source.trace(&request, gateway.as_ref())?,
     };
     print(&found, *output, *all, printer)?;
-    if tell_gaps(found.source.as_ref(), printer) != Exit::Fine || found.unsent.is_some() || !found.redacted.is_empty() {
+    if connection.cacert.is_some() && found.live.iter().any(|it| it.response.is_some() && it.chain.is_none()) {
+        return Err(
+            Failure::new(Exit::Undetermined, "the agent didn't verify the certificate").hint("upgrade the agent")
+        );
+    }
+    if tell_gaps(found.source.as_ref(), printer) != Exit::Fine || is_undetermined(&found) {
         return Ok(Exit::Undetermined);
     }
     let expected = Expected { status: *expect, route: expect_route.clone(), ..Expected::default() };
@@ -118,6 +141,26 @@ pub fn run(asked: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     }
     let is_well = found.is_well() && found.live.iter().all(Observed::is_well);
     Ok(exit(if is_well { Exit::Fine } else { Exit::Problem }))
+}
+
+/// Whether the trace shows neither a success nor a failure.
+fn is_undetermined(found: &Report) -> bool {
+    let has = |rating| found.live.iter().any(|observed| observed.rating(&found.request) == rating);
+    let is_open = found.unknown.is_some() || has(Rating::Unknown);
+    found.unsent.is_some() || !found.redacted.is_empty() || (is_open && found.is_well() && !has(Rating::Failure))
+}
+
+/// Reads the files that the TLS flags name.
+fn client_tls(flags: &ClientConnection, reader: &mut Reader<'_>) -> Result<ClientTls, Failure> {
+    let mut read = |path: &Option<PathBuf>| match path.as_ref().map(|path| reader.file(path)).transpose()? {
+        Some(file) if !file.text.contains("-----BEGIN ") => {
+            Err(Failure::new(Exit::BadInput, format!("{}: the file isn't in PEM format", file.name)))
+        }
+        file => Ok(file.map(|file| file.text.into_bytes())),
+    };
+    let certificate = read(&flags.cert)?.unwrap_or_default();
+    let key = read(&flags.key)?.unwrap_or_else(|| certificate.clone());
+    Ok(ClientTls { certificate, key, ca: read(&flags.cacert)?.unwrap_or_default(), insecure: flags.insecure })
 }
 
 /// Parses `TYPE/NAME`. No host is named like a type, so it can't be a URL.

@@ -1,7 +1,9 @@
 //! Renders the trace of one request: one line per stage, and the final response.
 
-use gateway_shared::explain::report::Subject;
-use gateway_shared::trace::report::{Backend, Considered, Flag, Logged, Observed, Response, Trace, Treatment};
+use gateway_shared::explain::report::{Severity, Subject, Verdict};
+use gateway_shared::trace::report::{
+    Backend, Considered, Flag, Logged, Observed, Rating, Response, ServedChain, Trace, Treatment,
+};
 
 use super::style::{Mark, Style, Tone};
 use super::text::wrap;
@@ -22,6 +24,7 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
         addresses,
         gateway,
         listener,
+        requires,
         host,
         routes,
         considered,
@@ -33,6 +36,9 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
         answer,
         cause,
         fix,
+        findings: _,
+        listener_findings: _,
+        unknown,
         live,
         unsent,
         redacted,
@@ -42,7 +48,10 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
     let mut text = style.paint(Tone::Strong, &format!("{request}{from}")) + "\n\n";
     let mut say = |label: &str, said: &str| line(&mut text, label, said, style);
     let at = gateway.as_ref().map_or_else(
-        || if host.is_some() { "a Gateway you may not read" } else { "no Gateway" }.to_owned(),
+        || {
+            if host.is_some() || !considered.is_empty() { "a Gateway you may not read" } else { "no Gateway" }
+                .to_owned()
+        },
         |gateway| {
             let listener = if listener.is_empty() { String::new() } else { format!(", listener {listener}") };
             format!("{gateway}{listener}")
@@ -54,6 +63,9 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
         [address, ..] => format!("{address}:{}", request.port),
     };
     say("address", &format!("{address} → {at}"));
+    for (index, requirement) in requires.iter().enumerate() {
+        say(if index == 0 { "requires" } else { "" }, &requirement.text);
+    }
     if let Some(host) = host {
         let routes = if *routes == 1 { "1 route".to_owned() } else { format!("{routes} routes") };
         say("host", &format!("{host}, with {routes}"));
@@ -69,10 +81,11 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
     if let Some(client) = client {
         say("client", client);
     }
-    for (index, Treatment { filter: _, does, unsure, policy }) in filters.iter().enumerate() {
+    for (index, Treatment { filter: _, does, unsure, policy, details }) in filters.iter().enumerate() {
         let sign = if *unsure { style.painted_sign(Mark::Unknown) + " " } else { String::new() };
         let policy = policy.as_ref().map(|policy| format!(" ({policy})")).unwrap_or_default();
         say(if index == 0 { "filters" } else { "" }, &format!("{sign}{does}{policy}"));
+        details.iter().for_each(|detail| say("", detail));
     }
     for (index, change) in changes.iter().enumerate() {
         say(if index == 0 { "changes" } else { "" }, change);
@@ -81,9 +94,8 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
         say(if index == 0 { "backend" } else { "" }, &of_backend(backend, backends.len(), style));
         backend.notes.iter().for_each(|note| say("", note));
     }
-    let known = if trace.is_well() { Mark::Yes } else { Mark::No };
-    let mark = if redacted.is_empty() { known } else { Mark::Unknown };
-    say("answer", &format!("{} {}", style.painted_sign(mark), answer.text));
+    say("answer", &format!("{} {}", sign(trace.rating(), style), trace.conditional_answer()));
+    unknown.iter().for_each(|why| say("", &format!("not confirmed, because {why}")));
     redacted.iter().for_each(|note| say("", note));
     if let Some(cause) = cause.as_ref().filter(|cause| **cause != answer.text) {
         say("cause", cause);
@@ -91,8 +103,14 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
     for (index, fix) in fix.iter().enumerate() {
         say(if index == 0 { "fix" } else { "or" }, &fix.text);
     }
+    for finding in trace.other_findings() {
+        let (label, mark) =
+            if finding.severity == Severity::Error { ("error", Mark::No) } else { ("warning", Mark::Warning) };
+        say(label, &format!("{} {} ({})", style.painted_sign(mark), finding.cause, finding.code));
+        finding.fix.iter().take(1).for_each(|fix| say("", &format!("fix: {}", fix.text)));
+    }
     for observed in live {
-        for (index, part) in of_observed(observed, style).iter().enumerate() {
+        for (index, part) in of_observed(observed, trace, style).iter().enumerate() {
             say(if index == 0 { "live" } else { "" }, part);
         }
         for (index, difference) in observed.differences.iter().enumerate() {
@@ -105,18 +123,47 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
     text
 }
 
+fn sign(rating: Rating, style: &Style) -> String {
+    style.painted_sign(match rating {
+        Rating::Success => Mark::Yes,
+        Rating::Warning => Mark::Warning,
+        Rating::Neutral => Mark::NotReached,
+        Rating::Unknown => Mark::Unknown,
+        Rating::Failure => Mark::No,
+    })
+}
+
 /// `✓ 200 after 12 ms from envoy-infra-edge-5d9c7-x2k`, and below it what the proxy logged for the request.
-fn of_observed(observed: &Observed, style: &Style) -> Vec<String> {
-    let Observed { proxy, response, failure, log, unlogged, differences: _ } = observed;
-    let sign = style.painted_sign(if observed.is_well() { Mark::Yes } else { Mark::No });
+fn of_observed(observed: &Observed, trace: &Trace, style: &Style) -> Vec<String> {
+    let Observed { proxy, response, connection, inconclusive, failure, problem, chain, log, unlogged, differences: _ } =
+        observed;
+    // A redirect that matches the prediction may be part of a loop.
+    let loops = trace.answer.location.is_some() && !trace.is_well();
+    let sign = sign(if loops { Rating::Failure } else { observed.rating(&trace.request) }, style);
     let mut lines = Vec::new();
-    if let Some(Response { status, milliseconds, location, certificate, unfinished }) = response {
+    if let Some(response) = response {
+        let Response { status, milliseconds, location, grpc_status, certificate, unfinished } = response;
+        let grpc = grpc_status.zip(response.grpc_name()).map(|(code, name)| format!(", grpc-status {code} ({name}),"));
         let more = if *unfinished { ", still streaming" } else { "" };
         let location = location.as_ref().map(|location| format!(", redirects to {location}")).unwrap_or_default();
-        lines.push(format!("{sign} {status} after {milliseconds} ms from {proxy}{more}{location}"));
-        lines.extend(certificate.as_ref().map(|shown| format!("certificate (not verified): {shown}")));
+        lines.push(format!(
+            "{sign} {status}{} after {milliseconds} ms from {proxy}{more}{location}",
+            grpc.unwrap_or_default()
+        ));
+        let unverified = certificate.as_ref().filter(|_| chain.is_none());
+        lines.extend(unverified.map(|shown| format!("certificate (not verified): {shown}")));
     }
+    lines.extend(connection.iter().chain(inconclusive).map(|what| format!("{sign} through {proxy}: {what}")));
     lines.extend(failure.as_ref().map(|why| format!("{sign} no response from {proxy}: {why}")));
+    lines.extend(problem.clone().filter(|_| *problem != trace.cause));
+    if let Some(ServedChain { certificate, verdict, reason }) = chain {
+        let (mark, word) = match verdict {
+            Verdict::Yes => (Mark::Yes, "verified"),
+            Verdict::No => (Mark::No, "invalid"),
+            Verdict::Unknown | Verdict::NotReached => (Mark::Unknown, "not verified"),
+        };
+        lines.extend([format!("certificate {certificate}"), format!("{} {word}: {reason}", style.painted_sign(mark))]);
+    }
     if let Some(Logged { object, rule, cluster, endpoint, milliseconds: _, backend_milliseconds, details, flags }) = log
     {
         let rule = rule.map(|rule| format!(", rule {rule}")).unwrap_or_default();
@@ -155,7 +202,7 @@ fn of_route(route: &Considered, style: &Style) -> String {
 /// `✓ Service shop/cart:80 → 10.1.0.4:8080`.
 fn of_backend(backend: &Backend, of: usize, style: &Style) -> String {
     const NAMED: usize = 3;
-    let Backend { name, cluster: _, percent, endpoints, trouble, notes } = backend;
+    let Backend { name, cluster: _, percent, endpoints, trouble, panic_mode: _, notes } = backend;
     let sign = style.painted_sign(match trouble {
         Some(_) => Mark::No,
         None if notes.is_empty() => Mark::Yes,

@@ -10,6 +10,13 @@
 )]
 pub mod v1 {
     tonic::include_proto!("gateway.agent.v1");
+
+    impl core::fmt::Debug for ClientTls {
+        /// Leaves out the private key.
+        fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+            f.debug_struct("ClientTls").field("insecure", &self.insecure).finish_non_exhaustive()
+        }
+    }
 }
 
 /// What extension servers are asked.

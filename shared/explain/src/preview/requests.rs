@@ -14,9 +14,9 @@ use super::report::{Ending, RequestChange};
 use crate::explain::facts::Facts;
 use crate::explain::report::Subject;
 use crate::trace::filters::owner::kind_of;
+use crate::trace::predict;
 use crate::trace::report::Trace;
 use crate::trace::request::Request;
-use crate::trace::trace;
 
 /// The maximum number of test requests: each is traced twice through all routes of its host.
 const MOST: usize = 200;
@@ -66,7 +66,7 @@ fn tried(
     request: Request,
     route: Subject,
 ) -> Option<RequestChange> {
-    let follow = |facts: &Facts<'_>| trace(facts, &request, Some(gateway)).ok();
+    let follow = |facts: &Facts<'_>| predict(facts, &request, Some(gateway)).ok();
     let (older, newer) = (follow(was)?, follow(will)?);
     let (before, after) = (Ending::of(&older, &newer), Ending::of(&newer, &older));
     let gateway = will.subject("Gateway", gateway);

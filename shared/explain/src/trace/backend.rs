@@ -8,6 +8,10 @@ use envoy_types::pb::envoy::config::core::v3::socket_address::PortSpecifier;
 use envoy_types::pb::envoy::config::core::v3::{Address as Socket, HealthStatus, Metadata};
 use envoy_types::pb::envoy::config::endpoint::v3::lb_endpoint::HostIdentifier;
 use envoy_types::pb::envoy::config::endpoint::v3::{ClusterLoadAssignment, LbEndpoint, LocalityLbEndpoints};
+use envoy_types::pb::envoy::extensions::load_balancing_policies::common::v3::locality_lb_config::LocalityConfigSpecifier;
+use envoy_types::pb::envoy::extensions::load_balancing_policies::least_request::v3::LeastRequest;
+use envoy_types::pb::envoy::extensions::load_balancing_policies::random::v3::Random;
+use envoy_types::pb::envoy::extensions::load_balancing_policies::round_robin::v3::RoundRobin;
 use gateway_xds::table::{ResourceType, Table};
 use prost::Message as _;
 
@@ -34,6 +38,7 @@ pub(super) fn backends(
         percent,
         endpoints: Vec::new(),
         trouble: None,
+        panic_mode: false,
         notes: Vec::new(),
     };
     let cluster = table.of(ResourceType::Cluster).get(name);
@@ -42,13 +47,16 @@ pub(super) fn backends(
     };
     let sent = table.of(ResourceType::Endpoints).get(name);
     let sent = sent.and_then(|resource| ClusterLoadAssignment::decode(resource.body.as_ref()).ok());
+    let threshold = panic_threshold(&cluster);
     let Some(assignment) = cluster.load_assignment.or(sent) else {
         // The cluster resolves its endpoints at request time.
         return vec![bare];
     };
     let localities = &assignment.endpoints;
+    let mut all = localities.iter().flat_map(|locality| &locality.lb_endpoints).peekable();
+    let panics = threshold > 0.0 && all.peek().is_some() && !all.any(gets_requests);
     let endpoints = |locality: &LocalityLbEndpoints| {
-        locality.lb_endpoints.iter().filter(|it| gets_requests(it)).filter_map(address).collect::<Vec<_>>()
+        locality.lb_endpoints.iter().filter(|it| panics || gets_requests(it)).filter_map(address).collect::<Vec<_>>()
     };
     // Group by object, since each zone may be its own locality. An object without endpoints leaves its share to the
     // others.
@@ -76,7 +84,9 @@ pub(super) fn backends(
         _ => refused(&admins, name, count).filter(|_| counts),
     };
     // If every request fails, notes on single endpoints add nothing.
-    let seen = if trouble.is_none() { Seen::new(&admins, name, count) } else { Seen::default() };
+    let seen = if trouble.is_none() { Seen::new(&admins, name, count, threshold) } else { Seen::default() };
+    let unready = "no endpoint is ready, so Envoy is in panic mode and sends to the unready endpoints anyway";
+    let seen = if panics { Seen { unhealthy: Some(unready.to_owned()), ..seen } } else { seen };
     let seen = if counts { seen } else { Seen { ailing: BTreeMap::new(), ..seen } };
     if found.is_empty() {
         return vec![Backend { trouble, ..bare }];
@@ -88,9 +98,28 @@ pub(super) fn backends(
             .into_iter()
             .filter(|it| it.split(':').next() != Some(ASSUMED_ADDRESS) || facts.live.is_some())
             .collect();
-        Backend { name, percent, endpoints, trouble: trouble.clone(), notes, ..bare.clone() }
+        Backend { name, percent, endpoints, trouble: trouble.clone(), panic_mode: panics, notes, ..bare.clone() }
     };
     found.into_iter().map(backend).collect()
+}
+
+/// The share of healthy endpoints, in percent, below which Envoy sends to all endpoints; 0 if it never does.
+fn panic_threshold(cluster: &Cluster) -> f64 {
+    const DEFAULT: f64 = 50.0;
+    let policies = cluster.load_balancing_policy.iter().flat_map(|it| &it.policies);
+    let mut configs = policies.filter_map(|it| it.typed_extension_config.as_ref()?.typed_config.as_ref());
+    let fails = configs.any(|config| {
+        let localities = match config.type_url.rsplit('.').next() {
+            Some("LeastRequest") => LeastRequest::decode(&*config.value).ok().and_then(|it| it.locality_lb_config),
+            Some("RoundRobin") => RoundRobin::decode(&*config.value).ok().and_then(|it| it.locality_lb_config),
+            Some("Random") => Random::decode(&*config.value).ok().and_then(|it| it.locality_lb_config),
+            _ => None,
+        };
+        let specifier = localities.and_then(|it| it.locality_config_specifier);
+        matches!(specifier, Some(LocalityConfigSpecifier::ZoneAwareLbConfig(zones)) if zones.fail_traffic_on_panic)
+    });
+    let given = cluster.common_lb_config.as_ref().and_then(|it| it.healthy_panic_threshold);
+    if fails { 0.0 } else { given.map_or(DEFAULT, |it| it.value) }
 }
 
 fn gets_requests(endpoint: &LbEndpoint) -> bool {
@@ -158,13 +187,14 @@ struct Seen<'a> {
 }
 
 impl<'a> Seen<'a> {
-    fn new(admins: &[&'a AdminFacts], cluster: &'a str, endpoints: usize) -> Self {
+    fn new(admins: &[&'a AdminFacts], cluster: &'a str, endpoints: usize, panic_threshold: f64) -> Self {
         let found = admins.iter().flat_map(|admin| ailing(admin, cluster)).map(|it| (it.address.as_str(), it));
         let healthy = admins.iter().filter_map(|admin| admin.endpoints.get(cluster)).map(|count| count.healthy).min();
-        // With few healthy endpoints Envoy sends to all (panic mode), so requests may still succeed.
         let unhealthy = healthy.filter(|healthy| *healthy < endpoints).map(|healthy| {
             let why = "based on health checks and earlier errors";
-            format!("{healthy} of {endpoints} endpoints are healthy, {why}")
+            let panics = healthy as f64 * 100.0 < panic_threshold * endpoints as f64;
+            let panic = if panics { ", so Envoy is in panic mode and sends to all of them" } else { "" };
+            format!("{healthy} of {endpoints} endpoints are healthy, {why}{panic}")
         });
         Self { ailing: found.collect(), unhealthy }
     }
@@ -249,7 +279,8 @@ mod tests {
         assert_eq!((one.trouble, one.notes), (None, notes.map(str::to_owned).to_vec()));
 
         let sick = told(1, &[]);
-        let why = "1 of 3 endpoints are healthy, based on health checks and earlier errors";
+        let why = "1 of 3 endpoints are healthy, based on health checks and earlier errors, so Envoy is in panic mode \
+                   and sends to all of them";
         assert_eq!((sick.trouble, sick.notes), (None, vec![why.to_owned()]));
     }
 

@@ -1,13 +1,17 @@
-//! The cause and fix of a request that fails: what `explain` finds for the rule and the listener that the request meets.
+//! The verdict, cause and fix of a request: what `explain` finds for the rule and the listener that the request meets.
 
 use std::sync::Arc;
 
+use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_translate::engine::assembly::RouteId;
 
-use super::report::Trace;
-use crate::explain::at_listener;
+use super::report::{Answer, Trace};
+use crate::explain::facts::Facts;
 use crate::explain::facts::traffic::Symptom;
-use crate::explain::report::{Finding, Severity};
+use crate::explain::findings::{LISTENER_WARMING, NO_HEALTHY_ENDPOINT, NOT_RECOVERED, USELESS_REDIRECT};
+use crate::explain::narrowed;
+use crate::explain::question::Kind;
+use crate::explain::report::{Finding, Layer, LayerName, Severity, Subject, Verdict};
 use crate::explain::traffic::findings::symptoms;
 use crate::explain::traffic::rule::Rule;
 
@@ -24,16 +28,131 @@ fn concerns(finding: &Finding, route: &str, index: usize) -> bool {
     field.or(closed).is_none_or(|rules| rules.contains(&own))
 }
 
+/// Whether `finding` says that Envoy has no endpoint, while it uses the unready ones in panic mode.
+fn is_overruled(finding: &Finding, trace: &Trace) -> bool {
+    finding.code == NO_HEALTHY_ENDPOINT.code()
+        && !trace.backends.is_empty()
+        && trace.backends.iter().all(|it| it.panic_mode)
+}
+
+fn key(object: &Subject) -> ObjectKey {
+    ObjectKey::new(&object.namespace, &object.name)
+}
+
+/// The Gateway of `trace`, and the IR name of its listener.
+fn listener(trace: &Trace) -> Option<(ObjectKey, String)> {
+    let gateway = key(trace.gateway.as_ref()?);
+    let name = format!("{gateway}/{}", trace.listener);
+    Some((gateway, name))
+}
+
+/// The layers of the rule that takes the request; none if no Route does.
+fn rule_layers(facts: &Facts<'_>, trace: &Trace) -> Option<Vec<Layer>> {
+    let winner = trace.winner()?;
+    let (object, index) = (winner.object.as_ref()?, winner.rule.unwrap_or_default());
+    let id = RouteId { kind: Kind::parse(&object.kind)?.route()?, key: key(object) };
+    let route = facts.outcome.translation.routes.get(&id)?;
+    let mut layers = narrowed::of_rule(facts, route, index, &trace.fleet, &listener(trace)?.1);
+    layers
+        .iter_mut()
+        .for_each(|layer| layer.findings.retain(|it| concerns(it, &object.kind, index) && !is_overruled(it, trace)));
+    Some(layers)
+}
+
+/// The first error, with its layer.
+fn first_error(layers: &[Layer]) -> Option<(LayerName, &Finding)> {
+    let mut findings = layers.iter().flat_map(|layer| layer.findings.iter().map(|finding| (layer.name, finding)));
+    findings.find(|(_, finding)| finding.severity == Severity::Error)
+}
+
 /// Adds the cause for a request that the configuration makes fail.
-pub(super) fn of_configuration(ir_key: &str, rule: Option<&Rule<'_>>, trace: Trace) -> Trace {
-    let finding = rule.and_then(|rule| {
-        let layers = at_listener(rule.facts, rule.route, ir_key, &rule.listener.ir_name);
-        let mut findings = layers.into_iter().flat_map(|layer| layer.findings);
-        findings.find(|it| it.severity == Severity::Error && concerns(it, rule.route.kind.kind(), rule.index))
-    });
-    match finding {
-        Some(finding) => with(&finding, trace),
+pub(super) fn of_configuration(facts: &Facts<'_>, trace: Trace) -> Trace {
+    match first_error(&rule_layers(facts, &trace).unwrap_or_default()) {
+        Some((_, finding)) => with(finding, trace),
         None => Trace { cause: Some(trace.answer.text.clone()), ..trace },
+    }
+}
+
+/// Adds the verdict and the findings that `explain` has for the rule and the listener.
+pub(super) fn judged(facts: &Facts<'_>, trace: Trace) -> Trace {
+    let (mut trace, layers) = with_findings(facts, trace);
+    // Without an agent, `direct` says how far the translation describes the proxies.
+    if facts.reading().is_some() {
+        return trace;
+    }
+    let Some((layer, error)) = first_error(&layers) else {
+        let unknown = layers.iter().find(|layer| layer.verdict == Verdict::Unknown).filter(|_| facts.live.is_some());
+        trace.unknown = unknown.filter(|_| trace.is_well()).map(|layer| layer.reason().to_owned());
+        return trace;
+    };
+    let without_status = |text: &str| Answer { status: None, text: text.to_owned(), location: None };
+    match layer {
+        _ if error.code == LISTENER_WARMING.code() => {
+            (trace.answer, trace.sent) = (without_status("no connection"), None)
+        }
+        // An invalid listener is the reason why there is no route or no connection.
+        LayerName::Attachment | LayerName::Ir if trace.winner().is_none() => {}
+        _ if !trace.is_well() => return trace,
+        LayerName::Attachment | LayerName::Ir => {}
+        LayerName::Snapshot | LayerName::Delivery => {
+            trace.answer.text.push_str(", once the proxies have this configuration")
+        }
+        LayerName::Warming if trace.answer.status.is_none() => trace.answer = without_status("a failure is expected"),
+        LayerName::Warming => {}
+    }
+    with(error, trace)
+}
+
+/// Adds the findings for a request that was just sent and succeeded. That disproves an error, or reduces it to a warning.
+pub(super) fn after_success(facts: &Facts<'_>, trace: Trace) -> Trace {
+    let (mut trace, layers) = with_findings(facts, trace);
+    let of_traffic = layers.iter().filter(|layer| layer.name == LayerName::Warming).flat_map(|layer| &layer.findings);
+    let disproved: Vec<&Finding> =
+        of_traffic.filter(|it| it.severity == Severity::Error || it.code == NOT_RECOVERED.code()).collect();
+    for findings in [&mut trace.findings, &mut trace.listener_findings] {
+        findings.retain(|finding| !disproved.contains(&finding));
+        findings.iter_mut().for_each(|finding| finding.severity = Severity::Warning);
+    }
+    trace
+}
+
+/// `trace` with its findings, and the layers that decide its verdict: those of the rule, or else of the listener.
+fn with_findings(facts: &Facts<'_>, mut trace: Trace) -> (Trace, Vec<Layer>) {
+    let of_listener = listener(&trace).map(|(gateway, name)| narrowed::of_listener(facts, &gateway, &name));
+    let (of_rule, of_listener) = (rule_layers(facts, &trace), of_listener.unwrap_or_default());
+    let mut seen = Vec::new();
+    for finding in of_rule.iter().flatten().flat_map(|layer| &layer.findings) {
+        // Each proxy may report the same.
+        if finding.severity != Severity::Info && !seen.contains(&(&finding.code, &finding.cause)) {
+            seen.push((&finding.code, &finding.cause));
+            trace.findings.push(finding.clone());
+        }
+    }
+    for finding in of_listener.iter().flat_map(|layer| &layer.findings) {
+        // An error of the listener that affects the rule is among the rule's findings.
+        let counts =
+            finding.severity == Severity::Warning || (finding.severity == Severity::Error && of_rule.is_none());
+        if counts && seen.iter().all(|(code, _)| **code != finding.code) {
+            seen.push((&finding.code, &finding.cause));
+            trace.listener_findings.push(finding.clone());
+        }
+    }
+    (trace, of_rule.unwrap_or(of_listener))
+}
+
+/// Adds the cause for a request whose redirects don't end.
+pub(super) fn of_redirect_loop(facts: &Facts<'_>, cause: &str, trace: Trace) -> Trace {
+    let mut findings = rule_layers(facts, &trace).into_iter().flatten().flat_map(|layer| layer.findings);
+    match findings.find(|finding| finding.code == USELESS_REDIRECT.code()) {
+        Some(finding) => with(&finding, trace),
+        None => {
+            let cause = Some(format!("the redirect loops: {cause} ({})", USELESS_REDIRECT.code()));
+            Trace {
+                cause,
+                fix: vec!["narrow the match of a rule that redirects, or change its target".into()],
+                ..trace
+            }
+        }
     }
 }
 
@@ -41,7 +160,8 @@ pub(super) fn of_configuration(ir_key: &str, rule: Option<&Rule<'_>>, trace: Tra
 pub(super) fn of_traffic(ir_key: &Arc<str>, rule: &Rule<'_>, mut trace: Trace) -> Trace {
     let route = RouteId { kind: rule.route.kind, key: rule.route.key.clone() };
     let all = symptoms(rule.facts).get(&route).into_iter().flatten();
-    let own: Vec<&Symptom> = all.filter(|it| it.ir_key == *ir_key && it.rule == rule.index).collect();
+    let own = all.filter(|it| it.ir_key == *ir_key && it.rule == rule.index);
+    let own: Vec<&Symptom> = own.filter(|it| it.status.is_some() || !is_overruled(&it.finding, &trace)).collect();
     let stopping = own.iter().find(|it| it.stops_rule);
     for symptom in stopping.map_or(own.as_slice(), std::slice::from_ref) {
         let name = symptom.backend.as_ref().map(ToString::to_string);

@@ -21,6 +21,9 @@ const FORWARDED_FOR: &str = "x-forwarded-for";
 const FORWARDED_PROTO: &str = "x-forwarded-proto";
 const EXTERNAL_ADDRESS: &str = "x-envoy-external-address";
 
+/// Why Envoy doesn't trust the headers of a load balancer.
+const UNTRUSTED: &str = "no ClientTrafficPolicy sets `clientIPDetection`";
+
 /// A request as routes see it.
 #[derive(Clone, Debug)]
 pub(super) struct Arrived {
@@ -29,6 +32,8 @@ pub(super) struct Arrived {
     pub(super) client: Option<String>,
     /// That address, if it is known.
     pub(super) address: Option<IpAddr>,
+    /// The headers of the client that Envoy replaces, one line each.
+    pub(super) changes: Vec<String>,
 }
 
 /// Envoy rejects the request itself, with this status and reason.
@@ -56,9 +61,15 @@ pub(super) fn arrived(manager: &HttpConnectionManager, request: &Request) -> Res
         "http" => false,
         _ => request.secure,
     };
+    let replaced = request.header(FORWARDED_PROTO).filter(|given| !given.eq_ignore_ascii_case(&proto));
+    let changes = replaced.map(|given| format!("replaces {FORWARDED_PROTO} {given} with {proto}, because {UNTRUSTED}"));
     set(&mut request, FORWARDED_PROTO, proto);
-    let (mut client, mut address) = (None, request.from);
+    let client;
+    let mut address = request.from;
     if is_edge {
+        client = request
+            .header(FORWARDED_FOR)
+            .map(|_| format!("{}; X-Forwarded-For is ignored, because {UNTRUSTED}", of_connection(&request)));
         append_client(&mut request);
         match request.from {
             Some(from) => set(&mut request, EXTERNAL_ADDRESS, from.to_string()),
@@ -71,7 +82,13 @@ pub(super) fn arrived(manager: &HttpConnectionManager, request: &Request) -> Res
             append_client(&mut request);
         }
     }
-    Ok(Arrived { request, client, address })
+    Ok(Arrived { request, client, address, changes: changes.into_iter().collect() })
+}
+
+/// The client's address, if it is that of the connection.
+fn of_connection(request: &Request) -> String {
+    let from = request.from.map(|from| format!("{from}, ")).unwrap_or_default();
+    format!("{from}the source address of the connection")
 }
 
 /// The protocol of the client's connection. The destination port in a PROXY header is taken to be the port of the URL.
@@ -141,10 +158,7 @@ struct Detected {
 }
 
 fn detected(manager: &HttpConnectionManager, request: &Request) -> Result<Detected, Refused> {
-    let connection = request.from.map_or_else(
-        || "the source address of the connection".to_owned(),
-        |from| format!("{from}, the source address of the connection"),
-    );
+    let connection = of_connection(request);
     let unknown = |header: &str, keeps_header| {
         let found = format!("depends on the value that `earlyRequestHeaders` writes to {header}");
         request.hidden.iter().any(|it| it.eq_ignore_ascii_case(header)).then_some(Detected {

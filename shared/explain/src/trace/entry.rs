@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use gateway_api::gateway_api::gateway::listener::ProtocolType;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_ir::listener::CoreListenerDetails;
 use gateway_ir::xds::Xds;
 
-use super::request::Request;
+use super::request::{Protocol, Request};
 use crate::explain::facts::Facts;
 use crate::explain::facts::evidence::Known;
 
@@ -38,14 +40,15 @@ struct Candidate<'a> {
     entry: Entry,
     external: u32,
     secure: bool,
-    hostnames: &'a [String],
+    is_http: bool,
+    hostnames: Vec<&'a String>,
 }
 
 /// Finds the listener for `request`, only on `gateway` if one is given.
 pub(super) fn entry(facts: &Facts<'_>, request: &Request, gateway: Option<&ObjectKey>) -> Result<Found, Unclear> {
     let translation = &facts.outcome.translation;
     let all: Vec<Candidate<'_>> =
-        translation.xds.iter().flat_map(|(ir_key, ir)| candidates(ir_key, ir, request.host())).collect();
+        translation.xds.iter().flat_map(|(ir_key, ir)| candidates(ir_key, ir, request)).collect();
     let meant = |it: &&Candidate<'_>| gateway.is_none_or(|gateway| it.entry.gateway == *gateway);
     let on_port: Vec<&Candidate<'_>> = all.iter().filter(meant).filter(|it| it.external == request.port).collect();
     if on_port.is_empty() {
@@ -54,10 +57,12 @@ pub(super) fn entry(facts: &Facts<'_>, request: &Request, gateway: Option<&Objec
         listening.dedup();
         return Ok(Found::NobodyListens(listening));
     }
-    // The best match wins: by TLS, then the fleet's address, then the hostname.
+    // The best match wins: by TLS and protocol, then the fleet's address, then the server name, then the host.
     let rank = |it: &&Candidate<'_>| {
-        let closest = it.hostnames.iter().filter_map(|hostname| closeness(hostname, request.host())).max();
-        (it.secure == request.secure, has_address(facts, &it.entry.ir_key, &request.address), closest)
+        let closest = |name: &str| it.hostnames.iter().filter_map(|hostname| closeness(hostname, name)).max();
+        let by_name = request.secure.then(|| closest(request.sni()));
+        let fits = (it.secure == request.secure, request.protocol.is_http() || !it.is_http);
+        (fits, has_address(facts, &it.entry.ir_key, &request.address), by_name, closest(request.host()), it.is_http)
     };
     let best = on_port.iter().map(&rank).max();
     let mut best = on_port.into_iter().filter(|it| Some(rank(it)) == best);
@@ -72,25 +77,63 @@ pub(super) fn entry(facts: &Facts<'_>, request: &Request, gateway: Option<&Objec
     Err(Unclear(others))
 }
 
-/// The TCP-based listeners of one fleet.
-fn candidates<'a>(ir_key: &Arc<str>, ir: &'a Xds, host: &str) -> Vec<Candidate<'a>> {
-    let http = ir.http.iter().map(|it| (&it.core, it.tls.is_some(), it.hostnames.as_slice()));
+/// The listeners of one fleet that have the transport of `request`.
+fn candidates<'a>(ir_key: &Arc<str>, ir: &'a Xds, request: &Request) -> Vec<Candidate<'a>> {
+    let host = request.host();
+    let http = ir.http.iter().map(|it| (&it.core, it.tls.is_some(), true, it.hostnames.iter().collect()));
     let tcp = ir.tcp.iter().map(|it| {
-        let inspected = it.routes.iter().any(|route| route.tls.as_ref().is_some_and(|tls| tls.inspector.is_some()));
-        (&it.core, it.tls.is_some() || inspected, &[][..])
+        let inspectors = it.routes.iter().filter_map(|route| route.tls.as_ref()?.inspector.as_ref());
+        let names: Vec<&String> = inspectors.flat_map(|inspector| &inspector.snis).collect();
+        (&it.core, it.tls.is_some() || !names.is_empty(), false, names)
     });
-    let candidate = |(core, secure, hostnames): (&'a gateway_ir::listener::CoreListenerDetails, bool, &'a [String])| {
+    let udp = ir.udp.iter().map(|it| (&it.core, false, false, Vec::new()));
+    let candidate = |(core, secure, is_http, hostnames): (&'a CoreListenerDetails, bool, bool, Vec<&'a String>)| {
         // `namespace/gateway/listener`.
         let mut name = core.name.splitn(3, '/');
         let gateway = ObjectKey::new(name.next()?, name.next()?);
         let listener = name.next().unwrap_or_default().to_owned();
         let external = if core.external_port == 0 { core.port } else { core.external_port };
         let is_for_it = hostnames.is_empty() || hostnames.iter().any(|hostname| closeness(hostname, host).is_some());
-        let takes_only = if is_for_it { Vec::new() } else { hostnames.to_vec() };
+        let takes_only = if is_for_it || !is_http { Vec::new() } else { hostnames.iter().copied().cloned().collect() };
         let entry = Entry { ir_key: Arc::clone(ir_key), port: core.port, gateway, listener, takes_only };
-        Some(Candidate { entry, external, secure, hostnames })
+        Some(Candidate { entry, external, secure, is_http, hostnames })
     };
-    http.chain(tcp).filter_map(candidate).collect()
+    match request.protocol {
+        Protocol::Udp => udp.filter_map(candidate).collect(),
+        Protocol::Http | Protocol::Tcp => http.chain(tcp).filter_map(candidate).collect(),
+    }
+}
+
+/// A listener for `request` that the proxies lack, such as one whose certificate has expired.
+pub(super) fn invalid_listener(facts: &Facts<'_>, request: &Request, meant: Option<&ObjectKey>) -> Option<Entry> {
+    let name = if request.secure { request.sni() } else { request.host() };
+    let gateways = facts.outcome.translation.fleets.values().flat_map(|fleet| &fleet.gateways);
+    let gateways = gateways.filter(|it| meant.is_none_or(|meant| *meant == it.gateway.key()));
+    let mut listeners = gateways.flat_map(|gateway| gateway.listeners.iter().map(move |it| (gateway, it)));
+    let (gateway, invalid) = listeners.find(|(_, it)| {
+        !it.ready
+            && u32::try_from(it.listener.port) == Ok(request.port)
+            && (it.listener.protocol == ProtocolType::Udp) == (request.protocol == Protocol::Udp)
+            && it.listener.hostname.as_deref().is_none_or(|hostname| closeness(hostname, name).is_some())
+    })?;
+    Some(Entry {
+        ir_key: Arc::clone(&gateway.ir_key),
+        port: request.port,
+        gateway: gateway.gateway.key(),
+        listener: invalid.ir_name.splitn(3, '/').nth(2)?.to_owned(),
+        takes_only: Vec::new(),
+    })
+}
+
+/// A Gateway with a listener on `port` that isn't served, such as one whose class is mistyped.
+pub(super) fn unserved(facts: &Facts<'_>, port: u32, meant: Option<&ObjectKey>) -> Option<ObjectKey> {
+    let gateways = facts.outcome.resources.gateways().iter();
+    let on_port =
+        gateways.filter(|it| it.spec.listeners.iter().any(|listener| u32::try_from(listener.port) == Ok(port)));
+    let idle = on_port
+        .map(|it| it.key())
+        .filter(|key| meant.is_none_or(|meant| meant == key) && facts.outcome.translation.gateway(key).is_none());
+    facts.nameable("gateways", idle).into_iter().next()
 }
 
 /// How specific a listener's hostname match is: its length, with `*` lowest; `None` if it doesn't match.

@@ -12,6 +12,7 @@ pub mod direct;
 mod entry;
 pub(crate) mod filters;
 pub mod journey;
+mod layer4;
 pub mod live;
 pub(crate) mod matching;
 mod path;
@@ -25,7 +26,7 @@ use std::sync::Arc;
 
 use action::{Fate, Forward};
 use client::{Arrived, Refused};
-use connection::Closed;
+use connection::{Closed, Handler};
 pub use entry::Unclear;
 use entry::{Entry, Found};
 use envoy_types::pb::envoy::config::route::v3::{Route, RouteConfiguration, VirtualHost};
@@ -55,12 +56,50 @@ const CONSIDERED: usize = 100;
 /// How many hosts are listed when none matches a request.
 const SHOWN_HOSTS: usize = 5;
 
-/// Traces `request` at `gateway`, or else at the Gateway that its host, port and address select.
+/// How many redirects a browser follows.
+const REDIRECTS: usize = 20;
+
+/// Traces `request` at `gateway`, or else at the Gateway that its host, port and address select. The result has the
+/// verdict and the warnings of `explain`.
 ///
 /// # Errors
 /// When more than one Gateway matches.
 pub fn trace(facts: &Facts<'_>, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Unclear> {
-    traced(facts, request, gateway, Traffic::Considered)
+    Ok(cause::judged(facts, predict(facts, request, gateway)?))
+}
+
+/// Like [`trace`], without the verdict and the warnings of `explain`.
+///
+/// # Errors
+/// When more than one Gateway matches.
+pub fn predict(facts: &Facts<'_>, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Unclear> {
+    traced(facts, request, gateway, Traffic::Considered).map(|trace| with_redirects(facts, trace))
+}
+
+/// Follows the redirects that stay on the request's host, and adds a cause if they don't end.
+fn with_redirects(facts: &Facts<'_>, trace: Trace) -> Trace {
+    let gateway = trace.gateway.as_ref().map(|it| ObjectKey::new(&it.namespace, &it.name));
+    let first = &trace.request;
+    let next = |from: &Trace| {
+        let location = from.answer.location.as_deref().filter(|_| from.filters.iter().all(|it| !it.unsure))?;
+        let to = Request::parse("GET", location, &[], None).ok().filter(|to| to.host() == first.host())?;
+        let keeps_method = matches!(from.answer.status, Some(307 | 308));
+        let method = if keeps_method { from.request.method.clone() } else { to.method.clone() };
+        Some(Request { method, headers: first.headers.clone(), from: first.from, ..to })
+    };
+    let (mut seen, mut hop) = (vec![first.to_string()], next(&trace));
+    while let Some(request) = hop {
+        let url = request.to_string();
+        if seen.contains(&url) {
+            return cause::of_redirect_loop(facts, &format!("it leads back to {url}"), trace);
+        }
+        if seen.len() > REDIRECTS {
+            return cause::of_redirect_loop(facts, &format!("it hasn't ended after {REDIRECTS} redirects"), trace);
+        }
+        seen.push(url);
+        hop = traced(facts, &request, gateway.as_ref(), Traffic::Ignored).ok().as_ref().and_then(next);
+    }
+    trace
 }
 
 /// Whether the outcome of earlier requests is part of a prediction.
@@ -79,7 +118,10 @@ fn traced(
     let trace = Trace::new(request);
     let entry = match entry::entry(facts, request, gateway)? {
         Found::At(entry) => entry,
-        Found::NobodyListens(_) if let Some(idle) = unserved(facts, request.port, gateway) => {
+        Found::NobodyListens(_) if let Some(invalid) = entry::invalid_listener(facts, request, gateway) => {
+            return Ok(Closed::NobodyListens.ends(at(facts, &invalid, trace)));
+        }
+        Found::NobodyListens(_) if let Some(idle) = entry::unserved(facts, request.port, gateway) => {
             let cause = format!(
                 "Gateway {idle} has port {} but can't be served as written; its existing proxies keep their previous \
                  configuration",
@@ -91,24 +133,29 @@ fn traced(
             return Ok(trace);
         }
         Found::NobodyListens(others) => {
+            let port = if request.protocol == request::Protocol::Udp { "UDP port" } else { "port" };
             let others =
-                if others.is_empty() { "no Gateway listens on any port".to_owned() } else { list(others, "and") };
-            let cause = format!("no Gateway listens on port {}: {others}", request.port);
+                if others.is_empty() { format!("no Gateway listens on any {port}") } else { list(others, "and") };
+            let cause = format!("no Gateway listens on {port} {}: {others}", request.port);
             return Ok(trace.without_answer("no connection", cause));
         }
     };
-    let trace = Trace {
+    let trace = followed(facts, request, &entry, traffic, at(facts, &entry, trace));
+    Ok(match facts.infra(&entry.ir_key) {
+        Some(infra) => reached(infra, trace),
+        None => trace,
+    })
+}
+
+/// `trace`, arriving at `entry`.
+fn at(facts: &Facts<'_>, entry: &Entry, trace: Trace) -> Trace {
+    Trace {
         fleet: entry.ir_key.to_string(),
         addresses: facts.infra(&entry.ir_key).map(|infra| infra.addresses.clone()).unwrap_or_default(),
         gateway: Some(facts.subject("Gateway", &entry.gateway)),
         listener: entry.listener.clone(),
         ..trace
-    };
-    let trace = followed(facts, request, &entry, traffic, trace);
-    Ok(match facts.infra(&entry.ir_key) {
-        Some(infra) => reached(infra, trace),
-        None => trace,
-    })
+    }
 }
 
 /// Traces the request from the listener of `entry` onwards.
@@ -119,14 +166,24 @@ fn followed(facts: &Facts<'_>, request: &Request, entry: &Entry, traffic: Traffi
     };
     let door = match connection::door(table, entry.port, request) {
         Ok(door) => door,
-        Err(closed) => return closed_door(trace, closed),
+        Err(Closed::NoChain) if let Some(invalid) = entry::invalid_listener(facts, request, Some(&entry.gateway)) => {
+            return Closed::NoChain.ends(at(facts, &invalid, trace));
+        }
+        Err(closed) => return closed.ends(trace),
+    };
+    let trace = Trace { requires: door.requires, ..trace };
+    let manager = match door.handler {
+        Handler::Http(manager) => manager,
+        Handler::Forward { chain, clusters, terminates_tls } => {
+            return layer4::forwarded(facts, table, entry, (&chain, &clusters), terminates_tls, trace);
+        }
     };
     let mut request = request.clone();
-    let sized = client::within_header_limit(&door.manager, &request);
-    if let Err(refused) = sized.and_then(|()| client::without_underscores(&door.manager, &mut request)) {
+    let sized = client::within_header_limit(&manager, &request);
+    if let Err(refused) = sized.and_then(|()| client::without_underscores(&manager, &mut request)) {
         return trace.refused(refused);
     }
-    match path::normal(&door.manager, &request.path) {
+    match path::normal(&manager, &request.path) {
         Path::Is(path) => request.path = path,
         Path::Refused => {
             return trace.refused(Refused {
@@ -142,15 +199,15 @@ fn followed(facts: &Facts<'_>, request: &Request, entry: &Entry, traffic: Traffi
             return trace;
         }
     }
-    let Arrived { mut request, client, address } = match client::arrived(&door.manager, &request) {
+    let Arrived { mut request, client, address, changes } = match client::arrived(&manager, &request) {
         Ok(arrived) => arrived,
         Err(refused) => return trace.refused(refused),
     };
-    let trace = Trace { client, ..trace };
-    if door.manager.strip_trailing_host_dot {
+    let trace = Trace { client, changes, ..trace };
+    if manager.strip_trailing_host_dot {
         request.authority = request::without_trailing_dot(&request.authority);
     }
-    let configuration = match &door.manager.route_specifier {
+    let configuration = match &manager.route_specifier {
         Some(RouteSpecifier::Rds(rds)) => routes(table, &rds.route_config_name, &request.authority),
         _ => None,
     };
@@ -159,7 +216,7 @@ fn followed(facts: &Facts<'_>, request: &Request, entry: &Entry, traffic: Traffi
         return trace.without_answer("no response yet", cause);
     };
     let fleet = Fleet { facts, ir_key: &entry.ir_key, table, traffic };
-    let mut trace = routed(&fleet, &door.manager, &configuration, &request, address, trace);
+    let mut trace = routed(&fleet, &manager, &configuration, &request, address, trace);
     if trace.host.is_some() || trace.answer.status != Some(404) {
         return trace;
     }
@@ -192,17 +249,6 @@ struct Fleet<'a> {
     ir_key: &'a Arc<str>,
     table: &'a Table,
     traffic: Traffic,
-}
-
-/// A Gateway with a listener on `port` that isn't served, such as one whose class is mistyped.
-fn unserved(facts: &Facts<'_>, port: u32, meant: Option<&ObjectKey>) -> Option<ObjectKey> {
-    let gateways = facts.outcome.resources.gateways().iter();
-    let on_port =
-        gateways.filter(|it| it.spec.listeners.iter().any(|listener| u32::try_from(listener.port) == Ok(port)));
-    let idle = on_port
-        .map(|it| it.key())
-        .filter(|key| meant.is_none_or(|meant| meant == key) && facts.outcome.translation.gateway(key).is_none());
-    facts.nameable("gateways", idle).into_iter().next()
 }
 
 /// The trace from the virtual host on: the route, the filters in front of it, and what it does.
@@ -238,12 +284,13 @@ fn routed(
     let facts = fleet.facts;
     let rule = route.and_then(|route| Rule::named(facts, fleet.ir_key, &route.name, Some(&trace.listener)));
     let now = facts.live.and_then(|live| live.now).or_else(|| Some(facts.outcome.resources.now()?.unix_seconds()));
-    let ChainResult { told, answer, refusal } =
+    let ChainResult { told, answer, refusal, hint } =
         filters::passage(manager, Passing { request, route, rule: rule.as_ref(), client, now });
     trace.filters = told;
     if let Some((status, why)) = answer {
         let (cause, fix) = refusal.unzip();
-        let trace = Trace { cause, fix: fix.into_iter().map(Fix::from).collect(), ..trace.answered(status, &why) };
+        let trace =
+            Trace { cause, fix: fix.or(hint).into_iter().map(Fix::from).collect(), ..trace.answered(status, &why) };
         return match rule.filter(|_| status >= 500 && fleet.traffic == Traffic::Considered) {
             Some(rule) => cause::of_traffic(fleet.ir_key, &rule, trace),
             None => trace,
@@ -253,11 +300,11 @@ fn routed(
         return trace.refused(Refused {
             status: 404,
             why: format!("the connection uses this listener, but another listener serves {}", request.host()),
-            fix: "open a separate connection for that name (--server-name)",
+            fix: "open a separate connection for that name (--tls-sni)",
         });
     }
     let Some(route) = route else { return lost(fleet.facts, configuration, request, trace) };
-    trace.changes = action::changes(route);
+    trace.changes.extend(action::changes(route));
     let unless = unless_filtered(&trace);
     match action::fate(route, request) {
         Fate::Unknown => trace.without_answer("unknown", "only Envoy can evaluate the route's action".to_owned()),
@@ -268,7 +315,7 @@ fn routed(
         }
         Fate::Answer(status) => {
             trace = trace.answered(status, &format!("the route responds directly{unless}"));
-            if status >= 500 { cause::of_configuration(fleet.ir_key, rule.as_ref(), trace) } else { trace }
+            if status >= 500 { cause::of_configuration(facts, trace) } else { trace }
         }
         Fate::Forward(forward) => forwarded(fleet, rule.as_ref(), &forward, request, trace),
     }
@@ -394,35 +441,7 @@ fn forwarded(
     } else {
         trace.answer.text = format!("{status} from Envoy for {lost} % of such requests: {trouble}");
     }
-    cause::of_configuration(ir_key, rule, trace)
-}
-
-/// A trace that ends before any request is read.
-fn closed_door(trace: Trace, closed: Closed) -> Trace {
-    let (port, secure) = (trace.request.port, trace.request.secure);
-    match closed {
-        Closed::NobodyListens => trace.without_answer(
-            "no connection",
-            format!("no proxy listens on port {port}: run `kubectl gateway explain` on the Gateway to see why"),
-        ),
-        Closed::NoChain => {
-            let cause = format!("no listener on port {port} matches the server name {}", trace.request.server_name);
-            trace.without_answer("the connection is closed", cause)
-        }
-        Closed::OtherTls if secure => {
-            trace.without_answer("TLS fails", format!("the listener on port {port} speaks plain HTTP; use http://"))
-        }
-        Closed::OtherTls => trace.without_answer(
-            "the connection is closed",
-            format!("the listener on port {port} speaks TLS; use https://"),
-        ),
-        Closed::NotHttp => {
-            let cause = format!("port {port} doesn't serve HTTP: the connection is forwarded to the backend");
-            let mut trace = trace.without_answer("the response of the backend", cause);
-            trace.cause = None;
-            trace
-        }
-    }
+    cause::of_configuration(facts, trace)
 }
 
 /// The route configuration `name`, with only the virtual hosts that may match `authority` and the first few others.

@@ -3,7 +3,7 @@
 use super::client::Refused;
 use super::request::Request;
 use crate::explain::fix::Fix;
-use crate::explain::report::{API_VERSION, Source, Subject};
+use crate::explain::report::{API_VERSION, Finding, Severity, Source, Subject, Verdict};
 
 /// Where one request goes, and what answers it.
 #[apply(output_struct!)]
@@ -24,6 +24,8 @@ pub struct Trace {
     /// The Gateway's listener, by name.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub listener: String,
+    /// What the listener requires of a connection.
+    pub requires: Vec<Requirement>,
     /// The domain of the virtual host that matches.
     pub host: Option<String>,
     /// How many routes that host has.
@@ -47,6 +49,12 @@ pub struct Trace {
     pub cause: Option<String>,
     /// Suggested fixes, the likeliest first.
     pub fix: Vec<Fix>,
+    /// The errors and warnings that `explain` has for the rule that takes the request.
+    pub findings: Vec<Finding>,
+    /// Its further errors and warnings for the listener.
+    pub listener_findings: Vec<Finding>,
+    /// Why it is unknown whether the proxies serve that rule.
+    pub unknown: Option<String>,
     /// The results of really sending it, one per proxy.
     pub live: Vec<Observed>,
     /// Why it wasn't sent, although a live trace was requested.
@@ -55,6 +63,45 @@ pub struct Trace {
     pub redacted: Vec<String>,
     /// Set if no agent answered, and the plugin read the cluster itself.
     pub source: Option<Source>,
+}
+
+/// Something that a listener requires of a connection.
+#[apply(output_struct!)]
+pub struct Requirement {
+    /// What it is.
+    pub kind: RequirementKind,
+    /// A description, with the field that sets it.
+    pub text: String,
+    /// Whether the traced request has it. If not, the rest of the trace assumes a client that does.
+    pub met: bool,
+}
+
+/// The kinds of [`Requirement`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub enum RequirementKind {
+    /// A PROXY protocol header.
+    ProxyHeader,
+    /// A TLS server name (SNI).
+    ServerName,
+    /// A TLS client certificate.
+    ClientCertificate,
+}
+
+/// How a predicted or real result is marked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rating {
+    /// The request succeeds.
+    Success,
+    /// It succeeds, and `explain` has a warning.
+    Warning,
+    /// It is rejected, which may be intended, or it only succeeds if the client meets a requirement.
+    Neutral,
+    /// It can't be determined.
+    Unknown,
+    /// It fails.
+    Failure,
 }
 
 /// One route that a request is matched against.
@@ -90,6 +137,8 @@ pub struct Treatment {
     pub unsure: bool,
     /// The policy that adds the filter; absent if the caller may not read it.
     pub policy: Option<Subject>,
+    /// What that policy expects and the request lacks; absent if the caller may not read the policy.
+    pub details: Vec<String>,
 }
 
 /// One backend that a request may go to.
@@ -105,6 +154,9 @@ pub struct Backend {
     pub endpoints: Vec<String>,
     /// Why requests to it fail.
     pub trouble: Option<String>,
+    /// Whether none of its endpoints is ready, and Envoy's panic mode sends requests to them anyway.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub panic_mode: bool,
     /// Recent problems that proxies observed with single endpoints, one sentence each.
     pub notes: Vec<String>,
 }
@@ -140,11 +192,34 @@ pub struct Response {
     pub milliseconds: u64,
     /// The location of a redirect.
     pub location: Option<String>,
-    /// The certificate that was presented; it wasn't verified.
+    /// The status of a gRPC call, from the headers or the trailers.
+    pub grpc_status: Option<u32>,
+    /// The certificate that was presented.
     pub certificate: Option<String>,
     /// Whether the response was still in progress when the client stopped reading.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unfinished: bool,
+}
+
+impl Response {
+    /// The name of its gRPC status.
+    pub fn grpc_name(&self) -> Option<&'static str> {
+        const NAMES: &str = "OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEEDED NOT_FOUND ALREADY_EXISTS \
+                             PERMISSION_DENIED RESOURCE_EXHAUSTED FAILED_PRECONDITION ABORTED OUT_OF_RANGE UNIMPLEMENTED \
+                             INTERNAL UNAVAILABLE DATA_LOSS UNAUTHENTICATED";
+        Some(NAMES.split(' ').nth(usize::try_from(self.grpc_status?).ok()?).unwrap_or("UNKNOWN"))
+    }
+}
+
+/// The certificate chain that a server presented, and whether a client accepts it.
+#[apply(output_struct!)]
+pub struct ServedChain {
+    /// The server's own certificate.
+    pub certificate: String,
+    /// `unknown` if it is valid for the name and the time, and no CA is known to verify it against.
+    pub verdict: Verdict,
+    /// The reason for the verdict.
+    pub reason: String,
 }
 
 /// The result of a real request at one proxy, compared with the prediction.
@@ -156,8 +231,16 @@ pub struct Observed {
     pub proxy: String,
     /// Its response.
     pub response: Option<Response>,
+    /// For a TCP, TLS or UDP route: what shows that the backend was reached.
+    pub connection: Option<String>,
+    /// Why the probe shows neither a success nor a failure.
+    pub inconclusive: Option<String>,
     /// Why there is no response.
     pub failure: Option<String>,
+    /// Why the response is a failure, if its status doesn't show that.
+    pub problem: Option<String>,
+    /// The certificate chain that was presented.
+    pub chain: Option<ServedChain>,
     /// The proxy's access log entry for it.
     pub log: Option<Logged>,
     /// Why there is no log entry.
@@ -169,7 +252,21 @@ pub struct Observed {
 impl Observed {
     /// Whether the response is as predicted and isn't a server error.
     pub fn is_well(&self) -> bool {
-        self.differences.is_empty() && self.response.as_ref().is_some_and(|response| response.status < 500)
+        let responded = self.response.as_ref().is_some_and(|response| response.status < 500);
+        self.differences.is_empty() && self.problem.is_none() && (responded || self.connection.is_some())
+    }
+
+    /// The mark for this result of `request`.
+    pub fn rating(&self, request: &Request) -> Rating {
+        let is_rejection = |it: &Response| {
+            it.status >= 400 || it.grpc_status.is_some_and(|it| it != 0) || (request.is_websocket() && it.status != 101)
+        };
+        match &self.response {
+            _ if self.inconclusive.is_some() && self.problem.is_none() => Rating::Unknown,
+            _ if !self.is_well() => Rating::Failure,
+            Some(response) if is_rejection(response) => Rating::Neutral,
+            _ => Rating::Success,
+        }
     }
 }
 
@@ -218,6 +315,7 @@ impl Trace {
             addresses: Vec::new(),
             gateway: None,
             listener: String::new(),
+            requires: Vec::new(),
             host: None,
             routes: 0,
             considered: Vec::new(),
@@ -229,6 +327,9 @@ impl Trace {
             answer: Answer { status: None, text: String::new(), location: None },
             cause: None,
             fix: Vec::new(),
+            findings: Vec::new(),
+            listener_findings: Vec::new(),
+            unknown: None,
             live: Vec::new(),
             unsent: None,
             redacted: Vec::new(),
@@ -265,5 +366,41 @@ impl Trace {
     /// Whether the client gets the intended response: a backend's, or one from Envoy that isn't an error.
     pub fn is_well(&self) -> bool {
         self.cause.is_none() && self.answer.status.is_none_or(|status| status < 500)
+    }
+
+    /// Whether the listener requires `kind`, and the request lacks it.
+    pub(super) fn lacks(&self, kind: RequirementKind) -> bool {
+        self.requires.iter().any(|it| it.kind == kind && !it.met)
+    }
+
+    /// The findings that neither the cause nor a backend's notes repeat.
+    pub fn other_findings(&self) -> impl Iterator<Item = &Finding> {
+        let shown = || self.cause.iter().chain(self.backends.iter().flat_map(|backend| &backend.notes));
+        let all = self.findings.iter().chain(&self.listener_findings);
+        let is_cause =
+            |it: &Finding| self.cause.as_ref().is_some_and(|cause| cause.ends_with(&format!("({})", it.code)));
+        all.filter(move |finding| !is_cause(finding) && !shown().any(|text| text.contains(&finding.cause)))
+    }
+
+    /// The mark for the predicted answer.
+    pub fn rating(&self) -> Rating {
+        let is_rejected = self.answer.status.is_some_and(|status| status >= 400);
+        let warns = self.findings.iter().chain(&self.listener_findings).any(|it| it.severity != Severity::Info);
+        match () {
+            () if !self.redacted.is_empty() => Rating::Unknown,
+            () if !self.is_well() => Rating::Failure,
+            () if self.unknown.is_some() => Rating::Unknown,
+            () if is_rejected => Rating::Neutral,
+            () if warns => Rating::Warning,
+            () if self.requires.iter().any(|it| !it.met) => Rating::Neutral,
+            () => Rating::Success,
+        }
+    }
+
+    /// The answer, with the condition that the client meets the listener's requirements.
+    pub fn conditional_answer(&self) -> String {
+        let is_open = self.is_well() && self.requires.iter().any(|it| !it.met);
+        let condition = if is_open { ", if the client sends what the listener requires" } else { "" };
+        format!("{}{condition}", self.answer.text)
     }
 }

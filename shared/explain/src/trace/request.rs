@@ -10,10 +10,37 @@ const METHODS: &str = "GET HEAD POST PUT DELETE CONNECT OPTIONS TRACE PATCH ACL 
                        MKCALENDAR MKCOL MOVE MSEARCH NOTIFY PROPFIND PROPPATCH PURGE REBIND REPORT SEARCH SOURCE SUBSCRIBE \
                        UNBIND UNLINK UNLOCK UNSUBSCRIBE";
 
-/// One request.
+/// The key of a WebSocket handshake, if the user gives none. Its value only has to be 16 bytes in Base64.
+const WEBSOCKET_KEY: &str = "a3ViZWN0bCBnYXRld2F5Lg==";
+
+/// What a client sends.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "lowercase")]
+pub enum Protocol {
+    /// An HTTP request, which includes gRPC calls and WebSocket handshakes.
+    #[default]
+    Http,
+    /// A TCP connection, with or without TLS.
+    Tcp,
+    /// UDP traffic.
+    Udp,
+}
+
+impl Protocol {
+    /// Whether it is HTTP.
+    pub const fn is_http(&self) -> bool {
+        matches!(self, Self::Http)
+    }
+}
+
+/// One request, TCP connection or UDP datagram.
 #[apply(output_struct!)]
 pub struct Request {
-    /// Its method, in upper case.
+    /// Its protocol; absent for HTTP.
+    #[serde(default, skip_serializing_if = "Protocol::is_http")]
+    pub protocol: Protocol,
+    /// Its method, in upper case; empty for TCP and UDP.
     pub method: String,
     /// Whether it comes over TLS.
     pub secure: bool,
@@ -27,11 +54,17 @@ pub struct Request {
     pub path: String,
     /// Its other headers, with names in lower case.
     pub headers: Vec<(String, String)>,
-    /// Its TLS server name (SNI); empty without TLS.
+    /// Its TLS server name (SNI); empty without TLS, and for an IP address.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub server_name: String,
     /// The source address of its connection, if given.
     pub from: Option<IpAddr>,
+    /// Whether the client has a TLS certificate.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub client_certificate: bool,
+    /// Whether its connection begins with a PROXY protocol header.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub proxy_header: bool,
     /// Headers that are present but whose values can't be predicted.
     #[serde_with(skip_apply)]
     #[serde(skip)]
@@ -54,15 +87,31 @@ impl Request {
         }
         let whole = if url.contains("://") { url.to_owned() } else { format!("http://{url}") };
         let uri: Uri = whole.parse().map_err(|error| format!("{url:?} is not a valid URL: {error}"))?;
-        let secure = match uri.scheme_str() {
-            Some("http") => false,
-            Some("https") => true,
-            other => return Err(format!("{} is not a supported scheme; use http or https", other.unwrap_or("it"))),
+        let scheme = uri.scheme_str().unwrap_or_default();
+        let (protocol, secure) = match scheme {
+            "http" | "grpc" | "ws" => (Protocol::Http, false),
+            "https" | "grpcs" | "wss" => (Protocol::Http, true),
+            "tcp" => (Protocol::Tcp, false),
+            "tls" => (Protocol::Tcp, true),
+            "udp" => (Protocol::Udp, false),
+            other => {
+                let known = "http, https, grpc, grpcs, ws, wss, tcp, tls or udp";
+                return Err(format!("{other} is not a supported scheme; use {known}"));
+            }
         };
+        if !protocol.is_http() {
+            if method != "GET" || !headers.is_empty() || uri.path_and_query().is_some_and(|path| path != "/") {
+                return Err(format!("{scheme}:// takes no method, path or header"));
+            }
+            if uri.port_u16().is_none() && !secure {
+                return Err(format!("{url:?} has no port; use {scheme}://HOST:PORT"));
+            }
+        }
         let address = uri.host().filter(|host| !host.is_empty()).ok_or_else(|| format!("{url:?} has no host"))?;
         let usual = if secure { 443 } else { 80 };
         let port = uri.port_u16().unwrap_or(usual);
-        let mut authority = if port == usual { address.to_owned() } else { format!("{address}:{port}") };
+        let mut authority =
+            if port == usual && protocol.is_http() { address.to_owned() } else { format!("{address}:{port}") };
         let mut others = Vec::new();
         for header in headers {
             let (name, value) =
@@ -70,21 +119,88 @@ impl Request {
             let (name, value) = (name.trim().to_ascii_lowercase(), value.trim().to_owned());
             if name == "host" { authority = value } else { others.push((name, value)) }
         }
-        // A server name has no dot at its end (RFC 6066 section 3); TLS clients take it off.
-        let named =
-            server_name.unwrap_or_else(|| without_port(&authority).trim_matches(['[', ']'])).trim_end_matches('.');
-        Ok(Self {
+        let address = address.trim_matches(['[', ']']).to_owned();
+        // A server name is no IP address, and has no dot at its end (RFC 6066 section 3).
+        let is_address = |host: &str| host.parse::<IpAddr>().is_ok();
+        let host = if is_address(&address) { "" } else { without_port(&authority).trim_matches(['[', ']']) };
+        let named = server_name.unwrap_or(host).trim_end_matches('.');
+        let mut request = Self {
+            protocol,
             method,
             secure,
-            address: address.trim_matches(['[', ']']).to_owned(),
+            address,
             port: port.into(),
-            server_name: if secure { named.to_ascii_lowercase() } else { String::new() },
+            server_name: if secure && !is_address(named) { named.to_ascii_lowercase() } else { String::new() },
             path: uri.path_and_query().map_or_else(|| "/".to_owned(), ToString::to_string),
             authority,
             headers: others,
             from: None,
+            client_certificate: false,
+            proxy_header: false,
             hidden: Vec::new(),
-        })
+        };
+        request.complete(scheme);
+        Ok(request)
+    }
+
+    /// Adds what a gRPC call or a WebSocket handshake needs to be valid. Routes can match on these headers, so they are
+    /// part of the prediction.
+    fn complete(&mut self, scheme: &str) {
+        match scheme {
+            "grpc" | "grpcs" => {
+                "POST".clone_into(&mut self.method);
+                self.add_if_absent("content-type", "application/grpc");
+            }
+            "ws" | "wss" => {
+                self.add_if_absent("connection", "Upgrade");
+                self.add_if_absent("upgrade", "websocket");
+            }
+            "tcp" | "tls" | "udp" => (self.method, self.path) = (String::new(), String::new()),
+            _ => {}
+        }
+        if self.is_grpc() {
+            self.add_if_absent("te", "trailers");
+        }
+        if self.is_websocket() {
+            self.add_if_absent("sec-websocket-version", "13");
+            self.add_if_absent("sec-websocket-key", WEBSOCKET_KEY);
+        }
+    }
+
+    fn add_if_absent(&mut self, name: &str, value: &str) {
+        if self.values(name).is_empty() {
+            self.headers.push((name.to_owned(), value.to_owned()));
+        }
+    }
+
+    /// Whether it has the content type of a gRPC call.
+    pub fn is_grpc(&self) -> bool {
+        let is_grpc = |value: &&str| *value == "application/grpc" || value.starts_with("application/grpc+");
+        self.values("content-type").iter().any(is_grpc)
+    }
+
+    /// Whether it is a WebSocket handshake.
+    pub fn is_websocket(&self) -> bool {
+        let has = |name: &str, word: &str| {
+            self.header(name).is_some_and(|value| value.split(',').any(|it| it.trim().eq_ignore_ascii_case(word)))
+        };
+        has("connection", "upgrade") && has("upgrade", "websocket")
+    }
+
+    /// Whether it is a CORS preflight request.
+    pub(super) fn is_preflight(&self) -> bool {
+        self.method == "OPTIONS"
+            && ["origin", "access-control-request-method"].iter().all(|it| self.header(it).is_some())
+    }
+
+    /// The server name that is sent. Older plugins give an IP address, which TLS clients omit.
+    pub fn sni(&self) -> &str {
+        if self.server_name.parse::<IpAddr>().is_ok() { "" } else { &self.server_name }
+    }
+
+    /// The name or address that the server's certificate has to be valid for.
+    pub fn certified_name(&self) -> &str {
+        if self.sni().is_empty() { self.host().trim_matches(['[', ']']).trim_end_matches('.') } else { self.sni() }
     }
 
     /// Sets the client's address.
@@ -140,8 +256,14 @@ impl Request {
 
 impl fmt::Display for Request {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let scheme = if self.secure { "https" } else { "http" };
-        write!(f, "{} {scheme}://{}{}", self.method, self.authority, self.path)
+        let Self { method, authority, path, .. } = self;
+        match (self.protocol, self.secure) {
+            (Protocol::Http, false) => write!(f, "{method} http://{authority}{path}"),
+            (Protocol::Http, true) => write!(f, "{method} https://{authority}{path}"),
+            (Protocol::Tcp, false) => write!(f, "tcp://{authority}"),
+            (Protocol::Tcp, true) => write!(f, "tls://{authority}"),
+            (Protocol::Udp, _) => write!(f, "udp://{authority}"),
+        }
     }
 }
 
@@ -178,11 +300,30 @@ mod tests {
         assert_eq!(request.to_string(), "GET http://shop.example.com/");
         assert_eq!((request.port, request.header("X-a").as_deref()), (80, Some("1,2")));
         let request = read("https://10.0.0.1:8443/a?b=c", &["Host: Shop.example.com:8443"]).unwrap();
-        assert_eq!((request.port, request.server_name.as_str()), (8443, "shop.example.com"));
+        assert_eq!((request.port, request.server_name.as_str()), (8443, ""));
         assert_eq!((request.host(), request.bare_path()), ("Shop.example.com", "/a"));
         assert_eq!(read("http://[::1]:80/", &[]).unwrap().host(), "[::1]");
-        assert_eq!(read("https://[::1]:8443/", &[]).unwrap().server_name, "::1");
+        assert_eq!(read("https://[::1]:8443/", &[]).unwrap().server_name, "");
         assert_eq!(read("https://shop.example.com./", &[]).unwrap().server_name, "shop.example.com");
+    }
+
+    #[test]
+    fn tcp_and_udp_urls_need_a_port_and_take_no_http_parts() {
+        for url in ["tcp://db.test:5432", "tls://db.test:443", "udp://[::1]:53"] {
+            assert_eq!(read(url, &[]).unwrap().to_string(), url);
+        }
+        assert_eq!(read("tls://db.test", &[]).unwrap().server_name, "db.test");
+        for (url, headers) in [("tcp://db.test", &[][..]), ("udp://a:1/path", &[]), ("tcp://a:1", &["a: b"])] {
+            assert!(read(url, headers).is_err(), "{url}");
+        }
+    }
+
+    #[test]
+    fn grpc_and_websocket_urls_get_the_headers_of_their_protocol() {
+        let call = read("grpc://a/shop.Cart/Get", &[]).unwrap();
+        assert!(call.is_grpc() && call.method == "POST" && call.values("te") == ["trailers"]);
+        let handshake = read("wss://a/", &["Sec-WebSocket-Key: mine"]).unwrap();
+        assert!(handshake.is_websocket() && handshake.secure && handshake.values("sec-websocket-key") == ["mine"]);
     }
 
     #[test]

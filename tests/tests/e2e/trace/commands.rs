@@ -102,7 +102,14 @@ async fn what_manifests_would_change_is_told_by_an_agent_and_by_what_was_recorde
         assert!(text.contains("\"suppressed\": \"flag\"") && text.contains("after.yaml:"), "{text}");
     }
 
-    let of_both = ["status", "explain httproute/home -n n --all", "trace http://home.test:8080/", "proxies"];
+    // The agent knows that no proxy is connected. A bundle, like manifests, is traced by its configuration alone.
+    let traced = "trace http://home.test:8080/";
+    let (exit, text) = told(agent.api(), traced).await;
+    assert!(exit == Exit::Problem && text.contains("+ HTTPRoute n/home") && text.contains("EGX-4101"), "{text}");
+    let (exit, text) = told(agent.api(), &format!("{traced} --from {}", path("b.tar.gz"))).await;
+    assert!(exit == Exit::Fine && text.contains("+ the response of Service n/echo:80"), "{text}");
+
+    let of_both = ["status", "explain httproute/home -n n --all", "proxies"];
     for words in of_both {
         let (live, recorded) =
             (told(agent.api(), words).await, told(agent.api(), &format!("{words} --from {}", path("b.tar.gz"))).await);

@@ -17,7 +17,7 @@ use super::{AGENT, frame_of};
 async fn sent(host: &Host, request: &Request) -> anyhow::Result<Trace> {
     let trace = Some(TraceRequest { request: serde_json::to_vec(request)?, gateway: String::new() });
     let mut client = AgentClient::new(gateway_tests::agent::channel(&host.api()).await?);
-    let answer = client.send(SendRequest { trace, all_proxies: true, milliseconds: 10_000 }).await?;
+    let answer = client.send(SendRequest { trace, all_proxies: true, milliseconds: 10_000, tls: None }).await?;
     Ok(serde_json::from_slice(&answer.into_inner().trace)?)
 }
 
@@ -49,7 +49,9 @@ async fn a_proxy_says_what_became_of_a_request() {
     let (port, secure) = (free_port(), free_port());
     let plain = format!("{{name: web, port: {port}, protocol: HTTP}}");
     let tls = format!("{{name: tls, port: {secure}, protocol: HTTPS, tls: {{certificateRefs: [{{name: any}}]}}}}");
-    let manifests = frame_of(port, [("echo", echo.port), ("other", dead)]).replace(&plain, &format!("{plain}, {tls}"))
+    let forwarding = free_port();
+    let listeners = format!("{plain}, {tls}, {{name: tcp, port: {forwarding}, protocol: TCP}}");
+    let manifests = frame_of(port, [("echo", echo.port), ("other", dead)]).replace(&plain, &listeners)
         + &route("good", "echo")
         + &route("dead", "other")
         + "---"
@@ -90,4 +92,8 @@ async fn a_proxy_says_what_became_of_a_request() {
     let tunnel = Request::parse("CONNECT", &at("good.test"), &[], None).expect("it is a request");
     let trace = sent(&host, &tunnel).await.expect("an answer");
     assert!(trace.live.is_empty() && trace.unsent.is_some());
+
+    // A plugin that sends no TLS settings can't show the result of a TCP probe.
+    let trace = sent(&host, &ask(&format!("http://h:{forwarding}/"), &[])).await.expect("an answer");
+    assert!(trace.unsent.is_some_and(|why| why.contains("upgrade the plugin")));
 }

@@ -4,10 +4,15 @@
 
 mod bundle;
 mod commands;
+mod connections;
 mod generated;
 mod inspect;
 mod kinds;
 mod live;
+mod policies;
+mod scene;
+mod tls;
+mod verdicts;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -21,7 +26,7 @@ use gateway_shared::pipeline::{self, Outcome};
 use gateway_shared::resources::decode;
 use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Request;
-use gateway_shared::trace::{Unclear, trace};
+use gateway_shared::trace::{Unclear, predict, trace};
 use gateway_tests::backend::Backend;
 use gateway_tests::certificates::{Authority, secret};
 use gateway_tests::client::{Answer, Connection, get, loopback};
@@ -301,7 +306,8 @@ fn without_a_proxy_nothing_answers() {
             }),
         };
         let live = LiveEvidence { fleets: [("n/edge".into(), fleet)].into(), ..LiveEvidence::default() };
-        let found = trace(&Facts::new(&outcome, &sources, Some(&live)), &request, None).expect("there is one Gateway");
+        let found =
+            predict(&Facts::new(&outcome, &sources, Some(&live)), &request, None).expect("there is one Gateway");
         assert!(found.winner().is_some(), "{found:#?}");
         (found.answer.text, found.cause, found.fix.into_iter().next().map(|fix| fix.text))
     };

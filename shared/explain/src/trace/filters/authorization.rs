@@ -6,14 +6,20 @@ use std::net::IpAddr;
 use envoy_types::pb::envoy::config::core::v3::CidrRange;
 use envoy_types::pb::google::protobuf::UInt32Value;
 use gateway_api::gateway_api::http_route::PathMatchType;
-use gateway_api::security_policy::authorization::{AuthorizationAction, JwtPrincipal, PathMatch};
+use gateway_api::security_policy::authorization::{AuthorizationAction, JwtClaim, JwtPrincipal, PathMatch};
 use gateway_ir::security::authorization::{Authorization, AuthorizationRule, Principal};
 use serde_json::Value;
 
+use super::effect::Effect;
 use super::token::strings;
+use crate::explain::words::list;
 use crate::trace::client::holds;
+use crate::trace::report::Treatment;
 use crate::trace::request::Request;
 use crate::trace::text::fits_expression;
+
+/// How many differences from rules that allow are listed.
+const DIFFERENCES: usize = 5;
 
 /// What the rules see of a request.
 pub(super) struct Subject<'a> {
@@ -23,6 +29,105 @@ pub(super) struct Subject<'a> {
     pub(super) claims: &'a HashMap<String, Value>,
     /// Whether an earlier filter may have changed its headers.
     pub(super) is_changed: bool,
+}
+
+/// What `authorization` does with a request. `rejects` says what happens to clients that it doesn't allow.
+pub(super) fn effect(authorization: Option<&Authorization>, subject: &Subject<'_>, rejects: &str) -> Effect {
+    let by = |rule: Option<usize>| {
+        rule.map_or_else(
+            || "`authorization.defaultAction`".to_owned(),
+            |index| format!("`authorization.rules[{index}]`"),
+        )
+    };
+    let rules = authorization.map(|it| it.rules.as_slice()).unwrap_or_default();
+    let has_addresses = rules.iter().any(|it| !it.principal.client_cidrs.is_empty());
+    match authorization.and_then(|it| decision(it, subject)) {
+        Some((AuthorizationAction::Allow, rule)) => Effect::sure(format!("allows the request by {}", by(rule))),
+        Some((AuthorizationAction::Deny, rule)) => {
+            let earlier = rules.iter().take(rule.unwrap_or(usize::MAX)).enumerate();
+            let allowing = earlier.filter(|(_, rule)| rule.action == AuthorizationAction::Allow);
+            let details = allowing.flat_map(|(index, rule)| {
+                differences(rule, subject).into_iter().map(move |it| format!("{} needs {it}", by(Some(index))))
+            });
+            Effect {
+                details: details.take(DIFFERENCES).collect(),
+                hint: forwarded_client(rules, subject),
+                ..Effect::answer(403, format!("denies the request by {}", by(rule)))
+            }
+        }
+        None if has_addresses && subject.client.is_none() => {
+            Effect::unsure(format!("allows only some client addresses, and {rejects} others (set one with --client)"))
+        }
+        None => Effect::unsure(format!("allows only some clients, and {rejects} others")),
+    }
+}
+
+/// What the rules of a TCP, TLS or UDP route do with the client of `request`, and whether they deny it.
+pub(in crate::trace) fn of_connection(authorization: &Authorization, request: &Request) -> (Treatment, bool) {
+    let subject = Subject { request, client: request.from, claims: &HashMap::new(), is_changed: false };
+    let Effect { does, unsure, answer, details, .. } = effect(Some(authorization), &subject, "rejects");
+    (
+        Treatment { filter: "envoy.filters.network.rbac".to_owned(), does, unsure, policy: None, details },
+        answer.is_some(),
+    )
+}
+
+/// The fix if rules check the client's address, and that isn't taken from the request's `X-Forwarded-For`.
+fn forwarded_client(rules: &[AuthorizationRule], subject: &Subject<'_>) -> Option<String> {
+    let header = subject.request.header("x-forwarded-for")?;
+    let forwarded = header.split(',').filter_map(|address| address.trim().parse::<IpAddr>().ok());
+    let mut others = forwarded.filter(|address| Some(*address) != subject.client);
+    let allowing = || rules.iter().filter(|rule| rule.action == AuthorizationAction::Allow);
+    others.any(|address| allowing().any(|rule| has_address(&rule.principal, address))).then(|| {
+        "if a load balancer sets X-Forwarded-For, set `clientIPDetection.xForwardedFor.numTrustedHops` in a \
+         ClientTrafficPolicy to the number of load balancers"
+            .to_owned()
+    })
+}
+
+/// What `rule` needs and the request lacks. The values of headers may be secrets, and are left out.
+fn differences(rule: &AuthorizationRule, subject: &Subject<'_>) -> Vec<String> {
+    let (Subject { request, client, claims, .. }, principal) = (subject, &rule.principal);
+    let has = |found: &[&str]| if found.is_empty() { "none".to_owned() } else { list(found, "and") };
+    let mut found = Vec::new();
+    if let Some(operation) = &rule.operation {
+        let methods = || operation.methods.iter().map(|it| it.as_str());
+        if !operation.methods.is_empty() && !methods().any(|it| it.eq_ignore_ascii_case(&request.method)) {
+            found.push(format!("the method {}", list(methods(), "or")));
+        }
+        if operation.path.as_ref().is_some_and(|path| path_matches(path, request) == Some(false)) {
+            found.push("another path".to_owned());
+        }
+    }
+    if let Some(client) = client.filter(|it| !principal.client_cidrs.is_empty() && !has_address(principal, *it)) {
+        let ranges = list(principal.client_cidrs.iter().map(|it| &it.cidr), "or");
+        found.push(format!("a client in {ranges}, and the client is {client}"));
+    }
+    if let Some((jwt, token)) = principal.jwt.as_ref().and_then(|jwt| Some((jwt, claims.get(&jwt.provider)?))) {
+        let granted = scopes(token);
+        let missing = jwt.scopes.iter().filter(|scope| !granted.contains(&scope.as_str()));
+        found.extend(missing.map(|scope| format!("the scope {scope}, and the token has {}", has(&granted))));
+        found.extend(jwt.claims.iter().filter(|claim| !has_claim(token, claim)).map(|claim| {
+            let (name, values) = (&claim.name, list(&claim.values, "or"));
+            format!("the claim {name} to be {values}, and the token has {}", has(&values_of(token, name)))
+        }));
+    }
+    let headers = principal.headers.iter();
+    let differing = headers.filter(|it| !request.header(&it.name).is_some_and(|value| it.values.contains(&value)));
+    found.extend(
+        differing.filter(|_| !subject.is_changed).map(|it| format!("the header {} with one of its values", it.name)),
+    );
+    found
+}
+
+fn has_address(principal: &Principal, address: IpAddr) -> bool {
+    let mut ranges = principal.client_cidrs.iter().filter_map(|it| {
+        Some(CidrRange {
+            address_prefix: it.network()?.to_string(),
+            prefix_len: Some(UInt32Value { value: it.mask_len }),
+        })
+    });
+    ranges.any(|range| holds(&range, address))
 }
 
 /// The action for a request, and the index of the rule that decides; `None` if the action can't be known.
@@ -58,13 +163,7 @@ fn matches(rule: &AuthorizationRule, subject: &Subject<'_>) -> Option<bool> {
         all.extend(operation.path.as_ref().map(|path| path_matches(path, request)));
     }
     if !client_cidrs.is_empty() {
-        let ranges = client_cidrs.iter().filter_map(|it| {
-            Some(CidrRange {
-                address_prefix: it.network()?.to_string(),
-                prefix_len: Some(UInt32Value { value: it.mask_len }),
-            })
-        });
-        all.push(subject.client.map(|client| ranges.clone().any(|range| holds(&range, client))));
+        all.push(subject.client.map(|client| has_address(principal, client)));
     }
     all.extend(jwt.as_ref().map(|jwt| subject.claims.get(&jwt.provider).map(|claims| token_matches(jwt, claims))));
     all.extend(headers.iter().map(|header| {
@@ -88,13 +187,20 @@ fn path_matches(PathMatch { r#type, value, invert }: &PathMatch, request: &Reque
     Some(fits != invert.unwrap_or_default())
 }
 
-fn token_matches(JwtPrincipal { provider: _, claims, scopes }: &JwtPrincipal, token: &Value) -> bool {
-    let granted: Vec<&str> =
-        ["scope", "scp"].iter().flat_map(|name| strings(token.get(name))).flat_map(|it| it.split(' ')).collect();
-    scopes.iter().all(|scope| granted.contains(&scope.as_str()))
-        && claims.iter().all(|claim| {
-            let found =
-                claim.name.split('.').try_fold(token, |value, step| value.get(step)).or_else(|| token.get(&claim.name));
-            strings(found).iter().any(|value| claim.values.iter().any(|it| it == value))
-        })
+fn token_matches(jwt: &JwtPrincipal, token: &Value) -> bool {
+    let granted = scopes(token);
+    jwt.scopes.iter().all(|scope| granted.contains(&scope.as_str())) && jwt.claims.iter().all(|it| has_claim(token, it))
+}
+
+fn scopes(token: &Value) -> Vec<&str> {
+    ["scope", "scp"].iter().flat_map(|name| strings(token.get(name))).flat_map(|it| it.split(' ')).collect()
+}
+
+fn has_claim(token: &Value, claim: &JwtClaim) -> bool {
+    values_of(token, &claim.name).iter().any(|value| claim.values.iter().any(|it| it == value))
+}
+
+/// The values of the claim `name`, which may be a path.
+fn values_of<'t>(token: &'t Value, name: &str) -> Vec<&'t str> {
+    strings(name.split('.').try_fold(token, |value, step| value.get(step)).or_else(|| token.get(name)))
 }

@@ -2,6 +2,7 @@
 
 use envoy_types::pb::envoy::extensions::filters::http::cors::v3::CorsPolicy;
 
+use crate::explain::findings::PREFLIGHT_REFUSED;
 use crate::explain::words::list;
 use crate::trace::request::Request;
 use crate::trace::text::fits;
@@ -9,6 +10,18 @@ use crate::trace::text::fits;
 /// The methods and headers that browsers allow without being told (Fetch, "CORS-safelisted").
 const SAFE_METHODS: [&str; 3] = ["GET", "HEAD", "POST"];
 const SAFE_HEADERS: [&str; 3] = ["accept", "accept-language", "content-language"];
+
+/// The fix for a preflight request that is rejected.
+pub(in crate::trace) const PREFLIGHT_FIX: &str = "add `cors` with this origin to the SecurityPolicy, so that Envoy responds to preflight requests before it authenticates";
+
+/// The cause for a preflight request that gets `status`.
+pub(in crate::trace) fn rejected_preflight(status: u32) -> String {
+    let why = if status == 401 { ", because it never has credentials" } else { "" };
+    format!(
+        "the browser will refuse the request: its preflight request gets {status}{why} ({})",
+        PREFLIGHT_REFUSED.code()
+    )
+}
 
 /// The result for a request with an `Origin`.
 pub(super) struct Verdict {

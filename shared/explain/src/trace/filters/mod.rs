@@ -4,6 +4,7 @@
 mod authorization;
 mod cors;
 mod credentials;
+mod effect;
 pub(crate) mod owner;
 mod token;
 
@@ -41,7 +42,10 @@ use gateway_xds::http_filter_effects;
 use prost::Message;
 use serde_json::Value;
 
-use self::credentials::{has_key, names_user, passes_by_token};
+pub(super) use self::authorization::of_connection;
+pub(super) use self::cors::{PREFLIGHT_FIX, rejected_preflight};
+use self::credentials::{has_key, names_user};
+use self::effect::Effect;
 use super::matching::header_miss;
 use super::report::Treatment;
 use super::request::Request;
@@ -56,6 +60,8 @@ pub(super) struct ChainResult {
     pub(super) answer: Option<(u32, String)>,
     /// The cause and the fix, if that reply isn't what the client can have meant.
     pub(super) refusal: Option<(String, String)>,
+    /// A fix for a reply that may be intended.
+    pub(super) hint: Option<String>,
 }
 
 /// A request at the start of the filter chain.
@@ -70,29 +76,6 @@ pub(super) struct Passing<'a> {
     pub(super) client: Option<IpAddr>,
     /// The time, in seconds since 1970.
     pub(super) now: Option<i64>,
-}
-
-/// One effect of a filter.
-struct Effect {
-    does: String,
-    /// Whether the outcome can't be predicted.
-    unsure: bool,
-    answer: Option<u32>,
-    refusal: Option<(String, String)>,
-}
-
-impl Effect {
-    fn sure(does: impl Into<String>) -> Self {
-        Self { does: does.into(), unsure: false, answer: None, refusal: None }
-    }
-
-    fn unsure(does: impl Into<String>) -> Self {
-        Self { unsure: true, ..Self::sure(does) }
-    }
-
-    fn answer(status: u32, does: impl Into<String>) -> Self {
-        Self { answer: Some(status), ..Self::sure(does) }
-    }
 }
 
 /// A filter, with the request and route it applies to.
@@ -179,12 +162,14 @@ pub(super) fn passage(manager: &HttpConnectionManager, passing: Passing<'_>) -> 
         {
             claims = token::accepted(&required, &providers, request, now);
         }
-        for Effect { does, unsure, answer, refusal } in effects {
+        for Effect { does, unsure, answer, refusal, details, hint } in effects {
             let policy = rule.and_then(|rule| owner::policy(rule, &filter.name));
             let status = answer.map(|status| (status, format!("a filter {does}")));
-            passage.told.push(Treatment { filter: filter.name.clone(), does, unsure, policy });
+            passage.told.push(Treatment { filter: filter.name.clone(), does, unsure, policy, details });
             if status.is_some() {
-                return ChainResult { answer: status, refusal, ..passage };
+                let denied = answer.filter(|status| matches!(status, 401 | 403) && request.is_preflight());
+                let refusal = refusal.or(denied.map(|it| (rejected_preflight(it), PREFLIGHT_FIX.to_owned())));
+                return ChainResult { answer: status, refusal, hint, ..passage };
             }
         }
     }
@@ -288,22 +273,7 @@ fn rules(context: &FilterContext<'_>) -> Vec<Effect> {
         is_changed: !context.before.iter().all(keeps_headers),
     };
     let rules = rule.and_then(|rule| rule.ir.security.as_ref()?.authorization.as_deref());
-    let by = |rule: Option<usize>| {
-        rule.map_or_else(
-            || "`authorization.defaultAction`".to_owned(),
-            |index| format!("`authorization.rules[{index}]`"),
-        )
-    };
-    let asks_address =
-        client.is_none() && rules.is_some_and(|it| it.rules.iter().any(|it| !it.principal.client_cidrs.is_empty()));
-    vec![match rules.and_then(|rules| authorization::decision(rules, &subject)) {
-        Some((AuthorizationAction::Allow, rule)) => Effect::sure(format!("allows the request by {}", by(rule))),
-        Some((AuthorizationAction::Deny, rule)) => Effect::answer(403, format!("denies the request by {}", by(rule))),
-        None if asks_address => {
-            Effect::unsure("allows only some client addresses, and returns 403 to others (set one with --client)")
-        }
-        None => Effect::unsure("allows only some clients, and returns 403 to others"),
-    }]
+    vec![authorization::effect(rules, &subject, "returns 403 to")]
 }
 
 fn rules_before_login(context: &FilterContext<'_>) -> Vec<Effect> {
@@ -321,7 +291,7 @@ fn rules_before_login(context: &FilterContext<'_>) -> Vec<Effect> {
 /// A trace is of an HTTP/1.1 request.
 fn misdirected(context: &FilterContext<'_>) -> Vec<Effect> {
     let request = context.passing.request;
-    let differs = !request.server_name.eq_ignore_ascii_case(request.host());
+    let differs = !request.sni().eq_ignore_ascii_case(request.host());
     let does = "returns 421 over HTTP/2 and HTTP/3 if the host and the server name (SNI) belong to different listeners";
     differs.then(|| Effect::sure(does)).into_iter().collect()
 }
@@ -379,18 +349,11 @@ fn requirement(context: &FilterContext<'_>) -> Option<(JwtRequirement, HashMap<S
 
 fn token(context: &FilterContext<'_>) -> Vec<Effect> {
     let Passing { request, now, .. } = context.passing;
-    let unsure = || vec![Effect::unsure("requires a JWT, and returns 401 if it is invalid")];
-    let Some((required, providers)) = requirement(context) else { return unsure() };
-    match passes_by_token(&required, &providers, request) {
-        Some(true) => Vec::new(),
-        Some(false) => vec![Effect::answer(401, "requires a JWT, and the request has none")],
-        None => token::rejected(&required, &providers, request, now).map_or_else(unsure, |it| {
-            vec![Effect {
-                refusal: Some((it.cause, it.fix.to_owned())),
-                ..Effect::answer(it.status, "rejects the token")
-            }]
-        }),
-    }
+    let effect = match requirement(context) {
+        Some((required, providers)) => token::effect(&required, &providers, request, now),
+        None => Some(Effect::unsure(token::REQUIRED)),
+    };
+    effect.into_iter().collect()
 }
 
 fn buffer(context: &FilterContext<'_>) -> Vec<Effect> {

@@ -9,19 +9,96 @@ use envoy_types::pb::envoy::extensions::filters::http::jwt_authn::v3::{JwtProvid
 use gateway_api::kubernetes::metadata::Timestamp;
 use serde_json::Value;
 
+use super::credentials::passes_by_token;
+use super::effect::Effect;
 use crate::explain::words::list;
 use crate::trace::request::Request;
 
 /// The clock skew that Envoy allows, in seconds.
 const SKEW: i64 = 60;
 
+/// What the filter does with a token that only Envoy can verify.
+pub(super) const REQUIRED: &str = "requires a JWT, and returns 401 if it is invalid";
+
 /// Why a provider rejects a token.
-pub(super) struct Rejection {
-    pub(super) status: u32,
-    pub(super) cause: String,
-    pub(super) fix: &'static str,
+struct Rejection {
+    status: u32,
+    cause: String,
+    fix: &'static str,
     /// Whether the token is from another issuer than the provider's.
     is_foreign: bool,
+}
+
+/// What the JWT filter does with `request`; `None` if it needs no token and has none.
+pub(super) fn effect(
+    required: &JwtRequirement,
+    providers: &HashMap<String, JwtProvider>,
+    request: &Request,
+    now: Option<i64>,
+) -> Option<Effect> {
+    let mut places = Vec::new();
+    for place in alternatives(required, providers).into_iter().flatten().flat_map(locations) {
+        places.extend((!places.contains(&place)).then_some(place));
+    }
+    let places = list(&places, "or");
+    let mut details = if places.is_empty() { Vec::new() } else { vec![format!("reads the token from {places}")] };
+    let effect = match passes_by_token(required, providers, request) {
+        Some(true) => return None,
+        Some(false) => match misplaced(request) {
+            Some(place) => {
+                details.iter_mut().for_each(|reads| reads.push_str(&format!(", and ignores {place}")));
+                let hint =
+                    "send the token where the policy reads it, or change or remove `extractFrom` of its JWT provider";
+                Effect {
+                    hint: Some(hint.to_owned()),
+                    ..Effect::answer(401, format!("requires a JWT, and doesn't read {place}"))
+                }
+            }
+            None => Effect::answer(401, "requires a JWT, and the request has none"),
+        },
+        None => match rejected(required, providers, request, now) {
+            Some(Rejection { status, cause, fix, is_foreign: _ }) => {
+                Effect { refusal: Some((cause, fix.to_owned())), ..Effect::answer(status, "rejects the token") }
+            }
+            None => Effect::unsure(REQUIRED),
+        },
+    };
+    Some(Effect { details, ..effect })
+}
+
+/// Where `provider` looks for a token.
+fn locations(provider: &JwtProvider) -> Vec<String> {
+    let JwtProvider { from_headers, from_params, from_cookies, .. } = provider;
+    let headers = from_headers.iter().map(|it| match it.value_prefix.as_str() {
+        "" => format!("the header {}", it.name),
+        prefix => format!("the header {} after {prefix:?}", it.name),
+    });
+    let parameters = from_params.iter().map(|name| format!("the query parameter {name}"));
+    let all: Vec<String> =
+        headers.chain(parameters).chain(from_cookies.iter().map(|it| format!("the cookie {it}"))).collect();
+    if all.is_empty() {
+        return vec![
+            "the header Authorization after \"Bearer \"".to_owned(),
+            "the query parameter access_token".to_owned(),
+        ];
+    }
+    all
+}
+
+/// Where `request` has what looks like a token.
+fn misplaced(request: &Request) -> Option<String> {
+    // A JWT begins with `{"` in Base64.
+    let is_token = |value: &str| value.contains("eyJ") || value.starts_with("Bearer ");
+    let named = |pairs: &str| {
+        let mut pairs = pairs.split([';', '&']).filter_map(|pair| pair.trim().split_once('='));
+        pairs.find(|(_, value)| is_token(value)).map(|(name, _)| name.to_owned())
+    };
+    let header = request.headers.iter().find(|(name, value)| name != "cookie" && is_token(value));
+    let header =
+        header.map(|(name, _)| format!("the header {}", if name == "authorization" { "Authorization" } else { name }));
+    header
+        .or_else(|| Some(format!("the cookie {}", named(&request.header("cookie")?)?)))
+        .or_else(|| Some(format!("the query parameter {}", named(request.path.split_once('?')?.1)?)))
 }
 
 /// The claims of the token that `provider` reads from `request`.
@@ -98,7 +175,7 @@ fn alternatives<'p>(
 }
 
 /// Why the request's token is rejected whatever its signature; `None` if it may pass.
-pub(super) fn rejected(
+fn rejected(
     required: &JwtRequirement,
     providers: &HashMap<String, JwtProvider>,
     request: &Request,

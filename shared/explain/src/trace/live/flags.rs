@@ -1,4 +1,4 @@
-//! Envoy's response flags: what each means, and which object is responsible. `docs/commands/trace.md` has the same table.
+//! Envoy's response flags: what each means, and which object is responsible. `docs/commands/trace-live.md` has the same table.
 
 /// Where to look for the cause of a flag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,11 +57,11 @@ mod tests {
 
     #[test]
     fn the_manual_has_every_flag() {
-        let manual = include_str!("../../../../../docs/commands/trace.md");
+        let manual = include_str!("../../../../../docs/commands/trace-live.md");
         for (flag, _, meaning) in FLAGS {
             assert!(
                 manual.contains(&format!("| `{flag}` | {meaning} |")),
-                "docs/commands/trace.md lacks | `{flag}` | {meaning} |"
+                "docs/commands/trace-live.md lacks | `{flag}` | {meaning} |"
             );
         }
     }

@@ -1,16 +1,22 @@
 //! Sends a real request through proxies, and collects each one's response and access log line.
 
+mod chain;
+mod client;
+mod forwarded;
+mod http;
+
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
 use gateway_shared::pipeline::Outcome;
 use gateway_shared::trace::live::access_log::{AccessLog, Entry};
-use gateway_shared::trace::live::{ProxyResult, Target};
-use gateway_shared::trace::request::Request;
+use gateway_shared::trace::live::{Probe, ProxyResult, Reply, Target};
+use gateway_shared::trace::report::{Response, ServedChain};
 use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _};
+use tokio::time::{Instant, timeout_at};
 
+pub use self::client::Client;
 use super::EvidenceSources;
-use super::one_request::send;
 use super::proxy::{Open, Proxy};
 
 /// How long to wait for the access log line after a flush.
@@ -26,7 +32,7 @@ const PROXIES: usize = 8;
 const LOG_BYTES: u64 = 4 * 1024 * 1024;
 
 impl EvidenceSources {
-    /// Sends `request` through one proxy that serves `target`, or through `all`. `patience` is the timeout for each.
+    /// Sends the request of `client` through one proxy that serves `target`, or through `all`.
     ///
     /// # Errors
     /// Why there is no proxy to send it through.
@@ -34,39 +40,86 @@ impl EvidenceSources {
         &self,
         outcome: &Outcome,
         target: &Target,
-        request: &Request,
+        client: &Client<'_>,
         all: bool,
-        patience: Duration,
     ) -> Result<Vec<ProxyResult>, String> {
+        if self.pods.is_some() && matches!(target.probe, Probe::Datagram(_)) {
+            return Err("the agent reaches proxy pods by port forwarding, which doesn't carry UDP".to_owned());
+        }
         let mut proxies = self.reachable(outcome, &target.ir_key).await?;
         proxies.truncate(if all { PROXIES } else { 1 });
         let asked = proxies.into_iter().map(|(name, proxy)| async move {
             let _room = self.room.acquire().await;
-            one(name, proxy, target, request, patience).await
+            one(name, proxy, target, client).await
         });
         Ok(futures::future::join_all(asked).await)
     }
 }
 
-/// The result of sending `request` through one proxy.
-async fn one(name: String, proxy: Proxy<'_>, target: &Target, request: &Request, patience: Duration) -> ProxyResult {
-    let mark = mark();
-    let mut marks = vec![mark.clone()];
+/// What a probe has done before it succeeds or fails.
+#[derive(Default)]
+struct Progress {
+    /// What identifies the request in the access log: its user agent and source addresses.
+    marks: Vec<String>,
+    chain: Option<ServedChain>,
+    has_sent_request: bool,
+}
+
+/// The result of one probe through one proxy.
+async fn one(name: String, proxy: Proxy<'_>, target: &Target, client: &Client<'_>) -> ProxyResult {
+    let mut progress = Progress::default();
     let before = proxy.log_length().await;
-    let stream = tokio::time::timeout(patience, proxy.open(target.port)).await;
-    let answer = match stream.unwrap_or_else(|_| Err("timed out connecting to the proxy".to_owned())) {
-        Ok(Open { stream, address, forwarding: _forwarding }) => {
-            marks.extend(address);
-            send(stream, request, &mark, patience).await
-        }
-        Err(why) => Err(why),
-    };
+    let answer = probe(&proxy, target, client, &mut progress).await.unwrap_or_else(|failure| failure);
+    let Progress { marks, chain, has_sent_request } = progress;
+    let has_request = has_sent_request && !matches!(answer, Reply::Alert(_));
     let log = match &target.log {
-        Ok(log) if log.path == "/dev/stdout" || log.path == "/dev/stderr" => proxy.line(log, before, &marks).await,
-        Ok(log) => Err(format!("the proxy writes its access log to the file {}", log.path)),
-        Err(why) => Err(why.clone()),
+        _ if !has_request => None,
+        Ok(log) if log.path == "/dev/stdout" || log.path == "/dev/stderr" => {
+            Some(proxy.line(log, before, &marks).await)
+        }
+        Ok(log) => Some(Err(format!("the proxy writes its access log to the file {}", log.path))),
+        Err(why) => Some(Err(why.clone())),
     };
-    ProxyResult { proxy: name, answer, log }
+    ProxyResult { proxy: name, answer, chain, log }
+}
+
+/// Connects and sends the probe.
+async fn probe(
+    proxy: &Proxy<'_>,
+    target: &Target,
+    client: &Client<'_>,
+    Progress { marks, chain, has_sent_request }: &mut Progress,
+) -> Result<Reply, Reply> {
+    let deadline = Instant::now() + client.patience;
+    let late = |what: &str| Reply::Failed(format!("{what} within {} s", client.patience.as_secs()));
+    let connections = match &target.probe {
+        Probe::Datagram(cluster) => return forwarded::datagram(proxy, target.port, cluster).await,
+        Probe::Connection(cluster) => forwarded::Counter::of_connections(proxy, cluster).await,
+        Probe::Request | Probe::Handshake => None,
+    };
+    let open = timeout_at(deadline, proxy.open(target.port)).await.map_err(|_| late("no connection to the proxy"))?;
+    let Open { mut stream, address, forwarding: _forwarding } = open.map_err(Reply::Failed)?;
+    marks.extend(address);
+    if client.request.proxy_header {
+        marks.push(client.send_proxy_header(&mut stream).await?);
+    }
+    if client.request.secure {
+        let handshake = timeout_at(deadline, client.handshake(stream, &target.probe)).await;
+        (stream, *chain) = handshake.map_err(|_| late("the TLS handshake didn't complete"))??;
+    }
+    match &target.probe {
+        Probe::Request => {
+            let mark = mark();
+            marks.push(mark.clone());
+            *has_sent_request = true;
+            let response =
+                http::exchange(stream, client.request, &mark, deadline).await?.ok_or_else(|| late("no response"))?;
+            let certificate = chain.as_ref().map(|chain| chain.certificate.clone());
+            Ok(Reply::Response(Response { certificate, ..response }))
+        }
+        Probe::Handshake => Ok(forwarded::after_handshake(stream).await),
+        Probe::Connection(_) | Probe::Datagram(_) => Ok(forwarded::connection(stream, connections, deadline).await),
+    }
 }
 
 /// A unique user agent, which identifies the request in the access log.

@@ -1,0 +1,36 @@
+//! Reads the arguments of a trace.
+
+use std::time::Duration;
+
+use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_shared::proto::v1::TraceRequest;
+use gateway_shared::trace::request::Request;
+use tonic::Status;
+
+/// The maximum timeout for a request that is sent through a proxy.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Time reserved on top of that timeout for authorization, the rest of the response, and the access log.
+const AROUND: Duration = Duration::from_secs(4);
+
+/// A request to trace, and the Gateway it is for.
+#[derive(Clone)]
+pub(super) struct Wanted {
+    pub(super) request: Request,
+    pub(super) gateway: Option<ObjectKey>,
+}
+
+impl Wanted {
+    pub(super) fn read(TraceRequest { request, gateway }: TraceRequest) -> Result<Self, Status> {
+        let request = serde_json::from_slice(&request)
+            .map_err(|error| Status::invalid_argument(format!("can't parse the request: {error}")))?;
+        let gateway = gateway.split_once('/').map(|(namespace, name)| ObjectKey::new(namespace, name));
+        Ok(Self { request, gateway })
+    }
+}
+
+/// The timeout for the proxy's response, given an overall timeout of `milliseconds` (0 for none).
+pub(super) fn patience(milliseconds: u64) -> Duration {
+    let whole = if milliseconds == 0 { PATIENCE } else { Duration::from_millis(milliseconds) };
+    whole.saturating_sub(AROUND).clamp(Duration::from_secs(1), PATIENCE)
+}

@@ -1,0 +1,114 @@
+//! The client of a live trace: its PROXY header, its TLS handshake, and how a connection fails.
+
+use std::error::Error;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use gateway_shared::proto::v1::ClientTls;
+use gateway_shared::trace::live::{Probe, Reply};
+use gateway_shared::trace::report::ServedChain;
+use gateway_shared::trace::request::Request;
+use tokio::io::AsyncWriteExt as _;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::pki_types::ServerName;
+use tokio_rustls::rustls::{self, ClientConfig};
+
+use super::chain::Verifier;
+use crate::evidence::proxy::Stream;
+use crate::tls::client::{Identity, Trust, cause, client};
+
+const HTTP2: &[u8] = b"h2";
+const HTTP1: &[u8] = b"http/1.1";
+
+/// The request of a live trace, and how to connect for it. It holds a private key, and only lives for one API call.
+pub struct Client<'r> {
+    pub(super) request: &'r Request,
+    /// The timeout for each proxy.
+    pub(super) patience: Duration,
+    tls: ClientConfig,
+    verifier: Verifier,
+}
+
+impl<'r> Client<'r> {
+    /// The client that sends `request`, and waits `patience` for each proxy.
+    ///
+    /// # Errors
+    /// Why the certificate, the key or the CAs can't be used.
+    pub fn new(request: &'r Request, tls: &ClientTls, patience: Duration) -> Result<Self, String> {
+        let ClientTls { certificate, key, ca, insecure } = tls;
+        let identity = (!certificate.is_empty()).then_some(Identity { certificate, key });
+        // The chain is verified after the handshake, so that the trace can show it whatever the result.
+        let tls = client(Trust::Anybody, identity, &[]).map_err(|why| format!("can't use --cert and --key: {why}"))?;
+        let verifier = Verifier::new(ca, *insecure).map_err(|why| format!("can't use --cacert: {why}"))?;
+        Ok(Self { request, patience, tls, verifier })
+    }
+
+    /// Sends a header of version 1 of the PROXY protocol, and returns the source address in it.
+    pub(super) async fn send_proxy_header(&self, stream: &mut Box<dyn Stream>) -> Result<String, Reply> {
+        // The port identifies the request in the access log.
+        let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+        let port = u16::try_from(0x8000 + now.subsec_micros() % 0x8000).unwrap_or(u16::MAX);
+        let source = self.request.from.unwrap_or(Ipv4Addr::LOCALHOST.into());
+        let (family, destination): (_, IpAddr) = match source {
+            IpAddr::V4(_) => ("TCP4", Ipv4Addr::LOCALHOST.into()),
+            IpAddr::V6(_) => ("TCP6", Ipv6Addr::LOCALHOST.into()),
+        };
+        let header = format!("PROXY {family} {source} {destination} {port} {}\r\n", self.request.port);
+        stream.write_all(header.as_bytes()).await.map_err(|error| failure("can't send the PROXY header", &error))?;
+        Ok(SocketAddr::new(source, port).to_string())
+    }
+
+    /// Makes the TLS handshake, and verifies the server's chain.
+    pub(super) async fn handshake(
+        &self,
+        stream: Box<dyn Stream>,
+        probe: &Probe,
+    ) -> Result<(Box<dyn Stream>, Option<ServedChain>), Reply> {
+        let request = self.request;
+        let is_call = *probe == Probe::Request && request.is_grpc();
+        let protocols: &[&[u8]] = match probe {
+            Probe::Request if is_call => &[HTTP2],
+            Probe::Request => &[HTTP1],
+            _ if request.protocol.is_http() => &[HTTP2, HTTP1],
+            _ => &[],
+        };
+        let mut config = self.tls.clone();
+        config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
+        // A resumed session would show the chain of another proxy.
+        config.resumption = rustls::client::Resumption::disabled();
+        let name = match request.sni() {
+            // No server name is sent for an address.
+            "" => ServerName::from(IpAddr::from(Ipv4Addr::LOCALHOST)),
+            name => ServerName::try_from(name.to_owned())
+                .map_err(|_| Reply::Failed(format!("{name:?} is not a valid TLS server name")))?,
+        };
+        let tls = TlsConnector::from(Arc::new(config)).connect(name, stream).await;
+        let tls = tls.map_err(|error| failure("TLS handshake failed", &error))?;
+        let (_, session) = tls.get_ref();
+        if is_call && session.alpn_protocol() != Some(HTTP2) {
+            return Err(Reply::Alert("the listener doesn't offer HTTP/2 (ALPN h2), which gRPC needs".to_owned()));
+        }
+        let chain = session.peer_certificates().and_then(|chain| self.verifier.verify(chain, request));
+        Ok((Box::new(tls), chain))
+    }
+}
+
+/// The reply that `error` stands for; `what` says what failed.
+pub(super) fn failure(what: &str, error: &(dyn Error + 'static)) -> Reply {
+    let causes = std::iter::successors(Some(error), |&error| error.source());
+    let mut of_tls = causes.filter_map(|it| it.downcast_ref::<io::Error>()?.get_ref()?.downcast_ref::<rustls::Error>());
+    match of_tls.next() {
+        Some(rustls::Error::InvalidMessage(_)) => Reply::NotTls,
+        Some(rustls::Error::AlertReceived(alert)) => {
+            Reply::Alert(format!("TLS handshake failed with the alert {alert:?}"))
+        }
+        Some(other) => Reply::Failed(format!("{what}: {other}")),
+        // The message of this error links to the manual of the TLS library.
+        None if error.downcast_ref::<io::Error>().is_some_and(|it| it.kind() == io::ErrorKind::UnexpectedEof) => {
+            Reply::Closed(format!("{what}: unexpected end of stream"))
+        }
+        None => Reply::Closed(format!("{what}: {}", cause(error))),
+    }
+}

@@ -1,0 +1,111 @@
+//! Sends one HTTP request, gRPC call or WebSocket handshake, and keeps only a summary of the response.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use gateway_shared::trace::live::Reply;
+use gateway_shared::trace::report::Response;
+use gateway_shared::trace::request::Request as Asked;
+use http_body_util::{BodyExt as _, Full};
+use hyper::body::Incoming;
+use hyper::client::conn::{http1, http2};
+use hyper::header::{HOST, HeaderMap, LOCATION, USER_AGENT};
+use hyper::{Request, StatusCode};
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use tokio::io::AsyncWriteExt as _;
+use tokio::time::{Instant, timeout, timeout_at};
+use tokio_util::task::AbortOnDropHandle;
+
+use super::client::failure;
+use crate::evidence::proxy::Stream;
+
+/// How long to keep reading the response body.
+const BODY_LIMIT: Duration = Duration::from_secs(1);
+
+/// An uncompressed gRPC message of length 0, which protobuf decodes as any message type.
+const EMPTY_MESSAGE: &[u8] = &[0; 5];
+
+/// A masked WebSocket close frame with the status 1000, normal closure (RFC 6455 section 5.5.1).
+const CLOSE_FRAME: &[u8] = &[0x88, 0x82, 0, 0, 0, 0, 0x03, 0xe8];
+
+/// Sends `asked` with `mark` as its user agent, unless it has one. `None` if no response begins before `deadline`.
+pub(super) async fn exchange(
+    stream: Box<dyn Stream>,
+    asked: &Asked,
+    mark: &str,
+    deadline: Instant,
+) -> Result<Option<Response>, Reply> {
+    let broke_off = |error: hyper::Error| failure("the connection closed without a response", &error);
+    let (request, io) = (request(asked, mark)?, TokioIo::new(stream));
+    let started = Instant::now();
+    let (answer, connection) = if asked.is_grpc() {
+        let (mut sender, connection) = http2::handshake(TokioExecutor::new(), io).await.map_err(broke_off)?;
+        let connection = AbortOnDropHandle::new(tokio::spawn(connection));
+        (timeout_at(deadline, sender.send_request(request)).await, connection)
+    } else {
+        let (mut sender, connection) = http1::handshake(io).await.map_err(broke_off)?;
+        let connection = AbortOnDropHandle::new(tokio::spawn(connection.with_upgrades()));
+        (timeout_at(deadline, sender.send_request(request)).await, connection)
+    };
+    let answer = match answer {
+        Err(_) => return Ok(None),
+        Ok(Ok(answer)) => answer,
+        // The request only learns that it was canceled. The connection has the reason.
+        Ok(Err(error)) => {
+            let reason = timeout(BODY_LIMIT, connection).await.ok().and_then(Result::ok).and_then(Result::err);
+            return Err(broke_off(reason.unwrap_or(error)));
+        }
+    };
+    let mut response = Response {
+        status: answer.status().as_u16().into(),
+        milliseconds: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
+        location: answer.headers().get(LOCATION).map(|it| String::from_utf8_lossy(it.as_bytes()).into_owned()),
+        grpc_status: grpc_status(answer.headers()),
+        ..Response::default()
+    };
+    if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
+        // The handshake has succeeded, however the connection ends.
+        drop(timeout(BODY_LIMIT, close(answer, asked.is_websocket())).await);
+        return Ok(Some(response));
+    }
+    // Drain the body, so that the proxy doesn't see a client disconnect.
+    let mut body = answer.into_body();
+    let rest = async {
+        while let Some(Ok(frame)) = body.frame().await {
+            response.grpc_status = frame.trailers_ref().and_then(grpc_status).or(response.grpc_status);
+        }
+    };
+    let unfinished = timeout(BODY_LIMIT, rest).await.is_err();
+    Ok(Some(Response { unfinished, ..response }))
+}
+
+fn request(asked: &Asked, mark: &str) -> Result<Request<Full<Bytes>>, Reply> {
+    let request = Request::builder().method(asked.method.as_str());
+    let (mut request, body) = if asked.is_grpc() {
+        let scheme = if asked.secure { "https" } else { "http" };
+        (request.uri(format!("{scheme}://{}{}", asked.authority, asked.path)), EMPTY_MESSAGE)
+    } else {
+        (request.uri(&asked.path).header(HOST, &asked.authority), [].as_slice())
+    };
+    for (name, value) in &asked.headers {
+        request = request.header(name, value);
+    }
+    if !asked.headers.iter().any(|(name, _)| name == USER_AGENT.as_str()) {
+        request = request.header(USER_AGENT, mark);
+    }
+    request.body(Full::from(body)).map_err(|error| Reply::Failed(format!("can't send the request: {error}")))
+}
+
+fn grpc_status(headers: &HeaderMap) -> Option<u32> {
+    headers.get("grpc-status")?.to_str().ok()?.parse().ok()
+}
+
+/// Ends an upgraded connection. For a WebSocket, it waits for the server to close its side.
+async fn close(answer: hyper::Response<Incoming>, is_websocket: bool) -> std::io::Result<()> {
+    let mut stream = TokioIo::new(hyper::upgrade::on(answer).await.map_err(std::io::Error::other)?);
+    if is_websocket {
+        stream.write_all(CLOSE_FRAME).await?;
+        tokio::io::copy(&mut stream, &mut tokio::io::sink()).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,164 @@
+//! What a proxy did with a live probe, and the failures that its HTTP status doesn't show.
+
+use super::access_log::Entry;
+use crate::explain::findings::{CHAIN_INCOMPLETE, CONNECTIONS_FAIL, GRPC_ERROR, NO_REPLY};
+use crate::explain::report::Verdict;
+use crate::trace::filters::{PREFLIGHT_FIX, rejected_preflight};
+use crate::trace::report::{RequirementKind, Response, ServedChain, Trace};
+use crate::trace::request::{Protocol, Request};
+
+/// The gRPC statuses that are server errors: UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE and DATA_LOSS.
+const GRPC_SERVER_ERRORS: [u32; 5] = [2, 4, 13, 14, 15];
+
+/// The result of one probe at one proxy.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ProxyResult {
+    /// The proxy.
+    pub proxy: String,
+    /// What came back.
+    pub answer: Reply,
+    /// The certificate chain, if a TLS handshake completed.
+    pub chain: Option<ServedChain>,
+    /// Its access log entry, or why that is unavailable; `None` if the proxy got no HTTP request.
+    pub log: Option<Result<Entry, String>>,
+}
+
+/// What came back from a probe. Each text describes what happened.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Reply {
+    /// An HTTP response.
+    Response(Response),
+    /// The backend of a TCP, TLS or UDP route was reached.
+    Reached(String),
+    /// Nothing came back, which proves nothing.
+    Inconclusive(String),
+    /// The reply to the TLS handshake isn't TLS.
+    NotTls,
+    /// The server sent a TLS alert.
+    Alert(String),
+    /// The connection ended without a reply, or a datagram was refused.
+    Closed(String),
+    /// The probe timed out, or couldn't be sent.
+    Failed(String),
+}
+
+impl Reply {
+    /// The HTTP response.
+    pub const fn response(&self) -> Option<&Response> {
+        if let Self::Response(response) = self { Some(response) } else { None }
+    }
+}
+
+/// The gRPC status that Envoy sends in place of a local reply with this HTTP status.
+pub(super) const fn grpc_status_for(status: u32) -> u32 {
+    match status {
+        400 => 13,
+        401 => 16,
+        403 => 7,
+        404 => 12,
+        429 | 502..=504 => 14,
+        _ => 2,
+    }
+}
+
+/// The cause and the fix of a failure that neither the prediction nor the HTTP status of `result` shows.
+pub(super) fn problem(trace: &Trace, result: &ProxyResult) -> Option<(String, &'static str)> {
+    let rejected = result.chain.as_ref().filter(|chain| chain.verdict == Verdict::No).map(|chain| {
+        let fix = "put a valid certificate for this name in `tls.crt`, followed by its intermediate certificates";
+        (format!("clients reject the certificate: {} ({})", chain.reason, CHAIN_INCOMPLETE.code()), fix)
+    });
+    match &result.answer {
+        Reply::Response(response) => rejected.or_else(|| of_response(trace, response)),
+        Reply::Reached(_) | Reply::Inconclusive(_) | Reply::Failed(_) => rejected,
+        reply @ (Reply::NotTls | Reply::Alert(_) | Reply::Closed(_)) => of_connection(trace, reply).or(rejected),
+    }
+}
+
+fn of_connection(trace: &Trace, reply: &Reply) -> Option<(String, &'static str)> {
+    let handshake = |why: &str| format!("the TLS handshake fails: {why} ({})", CONNECTIONS_FAIL.code());
+    if trace.lacks(RequirementKind::ClientCertificate) {
+        let cause = handshake("the listener requires a client certificate, and none was sent");
+        return Some((cause, "pass --cert and --key, or make `clientValidation` optional"));
+    }
+    if trace.requires.iter().any(|it| it.kind == RequirementKind::ClientCertificate) && matches!(reply, Reply::Alert(_))
+    {
+        let cause = handshake("the listener rejects the client certificate");
+        return Some((cause, "use a certificate from a CA that `clientValidation` names, or add its CA there"));
+    }
+    // Only TCP, TLS and UDP routes have no virtual host. An authorization rule may have closed the connection.
+    trace.winner().filter(|_| trace.host.is_none() && trace.is_well() && trace.filters.is_empty())?;
+    let what = match reply {
+        Reply::NotTls => "the backend doesn't speak TLS, and the listener passes TLS through",
+        Reply::Closed(_) if trace.request.protocol == Protocol::Udp => "the backend's UDP port is closed",
+        Reply::Closed(_) => "the backend refuses the connection, or closes it without sending data",
+        _ => return None,
+    };
+    Some((format!("{what} ({})", NO_REPLY.code()), "correct the port of the backend, or start the application there"))
+}
+
+fn of_response(trace: &Trace, response: &Response) -> Option<(String, &'static str)> {
+    let request = &trace.request;
+    if trace.answer.status.is_some_and(|status| status < 500) {
+        return None;
+    }
+    if request.is_preflight() && matches!(response.status, 401 | 403) {
+        return Some((rejected_preflight(response.status), PREFLIGHT_FIX));
+    }
+    if request.is_grpc() && response.status == 200 && !response.unfinished {
+        let ending = match response.grpc_status {
+            Some(status) if !GRPC_SERVER_ERRORS.contains(&status) => return None,
+            Some(_) => format!("with {}", response.grpc_name()?),
+            None => "without a grpc-status".to_owned(),
+        };
+        return Some((format!("the gRPC call ends {ending} ({})", GRPC_ERROR.code()), GRPC_ERROR.fix));
+    }
+    let forwarded = request.header("x-forwarded-proto");
+    let location = response.location.as_deref().filter(|_| (300..400).contains(&response.status))?;
+    let cause = format!("the redirect loops: the backend redirects to {location}, which the client has just requested");
+    let fix = match forwarded.as_deref() {
+        Some("https") if !request.secure => {
+            "if a load balancer terminates TLS, set `clientIPDetection` in a ClientTrafficPolicy, so that Envoy keeps \
+             x-forwarded-proto"
+        }
+        _ => "make the application trust x-forwarded-proto, and check the rule's rewrites",
+    };
+    is_requested_url(request, forwarded.as_deref(), location).then_some((cause, fix))
+}
+
+/// Whether `location` is the URL that the client requested, from a load balancer if that has set `x-forwarded-proto`.
+fn is_requested_url(request: &Request, forwarded: Option<&str>, location: &str) -> bool {
+    // A redirect after a POST usually leads to a GET of the same URL.
+    if !matches!(request.method.as_str(), "GET" | "HEAD") {
+        return false;
+    }
+    if location.starts_with('/') {
+        return location == request.path;
+    }
+    Request::parse("GET", location, &[], None).is_ok_and(|to| {
+        let is_same_port = match forwarded {
+            Some(scheme) => to.secure == scheme.eq_ignore_ascii_case("https"),
+            None => to.secure == request.secure && (to.port == request.port || to.authority == to.host()),
+        };
+        is_same_port && to.host().eq_ignore_ascii_case(request.host()) && to.path == request.path
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn redirect_is_a_loop_only_if_it_leads_to_the_url_that_the_client_used() {
+        let request = Request::parse("GET", "http://shop.test:8080/cart", &[], None).unwrap();
+        for (forwarded, location, loops) in [
+            (Some("https"), "https://shop.test/cart", true),
+            (None, "https://shop.test/cart", false),
+            (None, "http://shop.test:8080/cart", true),
+            (None, "http://shop.test:9090/cart", false),
+            (None, "/cart", true),
+            (Some("https"), "https://shop.test/login", false),
+        ] {
+            assert_eq!(is_requested_url(&request, forwarded, location), loops, "{forwarded:?} {location}");
+        }
+    }
+}

@@ -1,0 +1,204 @@
+//! Where a live trace connects, what it sends there, and what it refuses to send.
+
+use std::sync::Arc;
+
+use envoy_types::pb::envoy::config::cluster::v3::Cluster;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_xds::table::{ResourceType, Table};
+use http::uri::{Authority, PathAndQuery};
+use http::{HeaderName, HeaderValue};
+use prost::Message as _;
+
+use super::access_log::AccessLog;
+use crate::explain::facts::Facts;
+use crate::trace::connection::{self, Closed, Handler};
+use crate::trace::entry::{self, Found};
+use crate::trace::report::RequirementKind;
+use crate::trace::request::{Protocol, Request};
+
+/// Headers that relate to a body; a live request has none.
+const OF_A_BODY: [&str; 4] = ["content-length", "transfer-encoding", "trailer", "expect"];
+/// The values of `Connection` that remove no header by which a request is routed.
+const CONNECTION_OPTIONS: [&str; 3] = ["close", "keep-alive", "upgrade"];
+/// Headers that HTTP/2 doesn't have.
+const OF_HTTP1: [&str; 4] = ["connection", "keep-alive", "proxy-connection", "upgrade"];
+
+/// Where to send a request, and where the proxy logs it.
+#[derive(Clone, Debug)]
+pub struct Target {
+    /// The fleet.
+    pub ir_key: Arc<str>,
+    /// The port in the proxy's container.
+    pub port: u16,
+    /// What to send.
+    pub probe: Probe,
+    /// The access log, or why none can identify a request.
+    pub log: Result<AccessLog, String>,
+}
+
+/// What a live trace sends. The protocol behind a TCP or TLS route is unknown, so its backend gets no application data.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Probe {
+    /// The HTTP request, gRPC call or WebSocket handshake.
+    Request,
+    /// A TLS handshake, which the backend completes.
+    Handshake,
+    /// A connection, which the proxy forwards. It has the prefix of the cluster's statistics.
+    Connection(String),
+    /// A datagram. It has the prefix of the cluster's statistics.
+    Datagram(String),
+}
+
+/// Where to send `request`; `gateway` as for [`trace`](crate::trace::trace).
+///
+/// # Errors
+/// A message on why it can't be sent.
+pub fn target(facts: &Facts<'_>, request: &Request, gateway: Option<&ObjectKey>) -> Result<Target, String> {
+    sendable(request)?;
+    let entry = match entry::entry(facts, request, gateway) {
+        Ok(Found::At(entry)) => entry,
+        Ok(Found::NobodyListens(_)) => return Err(format!("no Gateway listens on port {}", request.port)),
+        Err(_) => return Err("several Gateways match the request".to_owned()),
+    };
+    let port = u16::try_from(entry.port).map_err(|_| format!("{} is not a valid port", entry.port))?;
+    let table = facts.table(&entry.ir_key)?;
+    let unlogged = || Err("the connection closes before a request is sent".to_owned());
+    let (probe, log) = match connection::door(table, entry.port, request) {
+        Ok(door) if door.requires.iter().any(|it| it.kind == RequirementKind::ProxyHeader && !it.met) => {
+            return Err("the listener requires a PROXY protocol header; pass --haproxy-protocol".to_owned());
+        }
+        Ok(door) => match door.handler {
+            Handler::Http(_) if door.requires.iter().any(|it| !it.met) => (Probe::Request, unlogged()),
+            Handler::Http(manager) => (Probe::Request, AccessLog::of(&manager)),
+            Handler::Forward { terminates_tls: false, .. } if request.secure => (Probe::Handshake, unlogged()),
+            Handler::Forward { clusters, .. } => {
+                let prefix = stat_prefix(table, clusters.first().map_or("", String::as_str));
+                let is_udp = request.protocol == Protocol::Udp;
+                (if is_udp { Probe::Datagram(prefix) } else { Probe::Connection(prefix) }, unlogged())
+            }
+        },
+        Err(Closed::NobodyListens) => return Err(format!("no proxy listens on port {}", request.port)),
+        Err(Closed::NoChain) if !request.protocol.is_http() => (Probe::Handshake, unlogged()),
+        Err(Closed::NoChain | Closed::OtherTls { is_http: true }) if request.protocol.is_http() => {
+            (Probe::Request, unlogged())
+        }
+        // The bytes could reach a Route other than the predicted one.
+        Err(Closed::NoChain | Closed::OtherTls { .. } | Closed::OnlyHttp | Closed::UnexpectedProxyHeader) => {
+            return Err(format!("the listener on port {} expects another protocol", request.port));
+        }
+    };
+    Ok(Target { ir_key: entry.ir_key, port, probe, log })
+}
+
+/// How the names of the statistics of the cluster `name` begin.
+fn stat_prefix(table: &Table, name: &str) -> String {
+    let cluster = table.of(ResourceType::Cluster).get(name).and_then(|it| Cluster::decode(it.body.as_ref()).ok());
+    let other = cluster.map(|cluster| cluster.alt_stat_name).filter(|name| !name.is_empty());
+    format!("cluster.{}", other.as_deref().unwrap_or(name).replace(':', "_"))
+}
+
+/// Checks that a request can be sent unchanged and that a proxy will parse it as we do, since authorization to send it
+/// is based on its predicted destination.
+fn sendable(request: &Request) -> Result<(), String> {
+    if request.from.is_some() && !request.proxy_header {
+        return Err("a live request can't use another source address; omit --client".to_owned());
+    }
+    if request.server_name.ends_with('.') || !request.secure && !request.server_name.is_empty() {
+        return Err(format!("{:?} can't be sent as the server name (SNI)", request.server_name));
+    }
+    if request.protocol == Protocol::Udp && request.secure {
+        return Err("UDP traffic can't be sent with TLS".to_owned());
+    }
+    if !request.protocol.is_http() {
+        return Ok(());
+    }
+    if request.method == "CONNECT" {
+        return Err("CONNECT opens a tunnel, which a live trace doesn't support".to_owned());
+    }
+    http::Method::from_bytes(request.method.as_bytes())
+        .map_err(|_| format!("{:?} is not a valid method", request.method))?;
+    // A client cuts a path at `#`.
+    let is_sent_whole = request.path.parse::<PathAndQuery>().is_ok_and(|path| path == *request.path);
+    if !request.path.starts_with('/') || !is_sent_whole {
+        return Err(format!("{:?} is not a valid path", request.path));
+    }
+    request.authority.parse::<Authority>().map_err(|_| format!("{:?} is not a valid host", request.authority))?;
+    if request.is_grpc() && request.method != "POST" {
+        return Err("a gRPC call needs the method POST".to_owned());
+    }
+    for (name, value) in &request.headers {
+        if OF_A_BODY.contains(&name.as_str()) {
+            return Err(format!("the header {name} isn't allowed, because no body is sent"));
+        }
+        if request.is_grpc() && (OF_HTTP1.contains(&name.as_str()) || (name == "te" && value != "trailers")) {
+            return Err(format!("a gRPC call can't have the header {name}: {value}"));
+        }
+        HeaderName::from_lowercase(name.as_bytes())
+            .ok()
+            .filter(|name| *name != http::header::HOST)
+            .ok_or_else(|| format!("{name:?} is not a valid name for an additional header"))?;
+        HeaderValue::from_str(value).map_err(|_| format!("the header {name} has a character that can't be sent"))?;
+        if value.trim() != value {
+            return Err(format!(
+                "the value of the header {name} has leading or trailing whitespace, which a proxy strips"
+            ));
+        }
+        let is_option = |word: &str| CONNECTION_OPTIONS.iter().any(|it| it.eq_ignore_ascii_case(word.trim()));
+        if name == "connection" && !value.split(',').all(is_option) {
+            return Err("a proxy removes the headers listed in the Connection header; omit them".to_owned());
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_cant_be_sent_is_refused() {
+        let ask = |method: &str, headers: &[&str]| {
+            let headers: Vec<String> = headers.iter().map(|&header| header.to_owned()).collect();
+            sendable(&Request::parse(method, "h", &headers, None).unwrap())
+        };
+        assert_eq!(ask("DELETE", &["X-A: 1"]), Ok(()));
+        for (method, headers) in [
+            ("CONNECT", &[][..]),
+            ("POST", &["Content-Length: 5"]),
+            ("GET", &["Content-Type: application/grpc"]),
+            ("POST", &["Content-Type: application/grpc", "Upgrade: websocket"]),
+            ("GET", &["a: b\r\nc: d"]),
+            ("GET", &["a b: c"]),
+            ("GET", &["Host: a\r\nb: c"]),
+        ] {
+            assert!(ask(method, headers).is_err(), "{method} {headers:?}");
+        }
+        let plain = Request::parse("GET", "h", &[], None).unwrap();
+        let more = |name: &str| Request { headers: vec![(name.to_owned(), "other".to_owned())], ..plain.clone() };
+        let elsewhere = Request { path: "http://other/".to_owned(), ..plain.clone() };
+        let unreadable = Request { method: "GE T".to_owned(), ..plain.clone() };
+        for odd in [unreadable, more("host"), more("X-Forwarded-For"), more(":path"), elsewhere] {
+            assert!(sendable(&odd).is_err(), "{odd:?}");
+        }
+        let from = Request::parse("GET", "h", &[], None).unwrap().from(Some([10, 0, 0, 1].into()));
+        assert!(sendable(&from).unwrap_err().contains("--client"));
+    }
+
+    #[test]
+    fn what_a_proxy_would_route_differently_from_the_trace_is_refused() {
+        let upgrade = ["Connection: keep-alive, Upgrade".to_owned()];
+        let good = Request::parse("GET", "https://shop.example.com./a?b", &upgrade, None).unwrap();
+        assert_eq!(sendable(&good), Ok(()));
+        let with = |name: &str, value: &str| Request { headers: vec![(name.into(), value.into())], ..good.clone() };
+        for odd in [
+            Request { path: "/bank#/../shop".to_owned(), ..good.clone() },
+            Request { authority: "bank.example.com ".to_owned(), ..good.clone() },
+            Request { server_name: "bank.example.com.".to_owned(), ..good.clone() },
+            Request { secure: false, ..good.clone() },
+            with("x-tenant", " bank"),
+            with("connection", "close, x-tenant"),
+        ] {
+            assert!(sendable(&odd).is_err(), "{odd:?}");
+        }
+    }
+}
