@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow, ensure};
-use gateway_shared::explain::report::{Layer, LayerName, Report, Subject, Verdict};
+use gateway_shared::explain::report::{Finding, Layer, LayerName, Report, Severity, Subject, Verdict};
 use gateway_shared::explain::status::{Row, State, StatusList};
 use gateway_tests::envoy;
 use gateway_tests::host::Host;
@@ -46,7 +46,9 @@ impl Commands {
         if !objects.is_empty() {
             words.extend(["-n", "shop"]);
         }
-        plugin(&[words.as_slice(), &["--agent", &api]].concat(), "")
+        words.extend(["--agent", &api]);
+        let panicked = |_| (Exit::Usage, String::new(), "the plugin panics".to_owned());
+        std::panic::catch_unwind(|| plugin(&words, "")).unwrap_or_else(panicked)
     }
 
     /// The JSON documents that `command` prints.
@@ -103,7 +105,9 @@ impl Commands {
         found.extend(self.of_check(&rows)?);
         found.extend(self.of_wait("wait --timeout=1ms", &[State::Serving, State::Warning], &states)?);
         found.extend(self.of_wait("wait --timeout=1ms --fail-on=warning", &[State::Serving], &states)?);
-        found.extend(self.of_stats(reports)?);
+        let failed =
+            |error| vec![Disagreement { kind: "stats fails", object: String::new(), seen: format!("{error}") }];
+        found.extend(self.of_stats(reports).unwrap_or_else(failed));
         Ok(found)
     }
 
@@ -208,6 +212,11 @@ fn exit_for(states: impl Iterator<Item = State>) -> Exit {
 /// `KIND/NAME`.
 pub(super) fn name(object: &Subject) -> String {
     format!("{}/{}", object.kind, object.name)
+}
+
+/// The errors and warnings of `report`.
+pub(super) fn findings(report: &Report) -> impl Iterator<Item = &Finding> {
+    report.layers.iter().flat_map(|layer| &layer.findings).filter(|finding| finding.severity != Severity::Info)
 }
 
 /// The state that a reader of `report` sees.

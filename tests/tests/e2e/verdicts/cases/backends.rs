@@ -43,7 +43,7 @@ pub(super) fn error_page_hides_500() -> Result<()> {
     let mut lab = Lab::start(Setup::of(Behavior::always(Status(500))).policy("BackendTrafficPolicy", &[ERROR_PAGE]))?;
     let client = lab.client(Http1);
     Lab::all_fail(&client, "200 sorry")?;
-    lab.diagnoses(ROUTE, &Expected { state: Broken, ..APPLICATION_500 })?;
+    lab.diagnoses(ROUTE, &Expected { state: Broken, cause: &["5xx", "responseOverride"], ..APPLICATION_500 })?;
     lab.restart(Behavior::always(Success));
     lab.recovers(&client)
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use gateway_shared::explain::fix::Action;
-use gateway_shared::explain::report::{Finding, Report, Severity};
+use gateway_shared::explain::report::Report;
 use gateway_shared::explain::status::State;
 use gateway_tests::envoy::free_port;
 use gateway_tests::traffic::client::{Client, Outcome, Protocol, summary};
@@ -13,7 +13,7 @@ use gateway_tests::traffic::server::{Behavior, Server};
 use kubectl_gateway::exit::Exit;
 use tokio::runtime::Handle;
 
-use crate::verdicts::commands::{Commands, eventually, name, state};
+use crate::verdicts::commands::{Commands, eventually, findings, name, state};
 use crate::verdicts::manifests;
 
 /// The Gateway of every case.
@@ -120,11 +120,6 @@ impl Expected<'_> {
         ensure!(wrong.is_empty(), "EGX-{code} of {} {}", name(&report.object), wrong.join(", and "));
         Ok(())
     }
-}
-
-/// The errors and warnings of `report`.
-pub(super) fn findings(report: &Report) -> impl Iterator<Item = &Finding> {
-    report.layers.iter().flat_map(|layer| &layer.findings).filter(|finding| finding.severity != Severity::Info)
 }
 
 /// A running case.

@@ -12,8 +12,8 @@ use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::client::Protocol::{Http1, Junk};
 use gateway_tests::traffic::server::{Behavior, Reply};
 
-use super::lab::{Expected, GATEWAY, Lab, ROUTE, Setup, findings};
-use crate::verdicts::commands::{eventually, state};
+use super::lab::{Expected, GATEWAY, Lab, ROUTE, Setup};
+use crate::verdicts::commands::{eventually, findings, state};
 use crate::verdicts::manifests::{CLIENT_VALIDATION, HOST, HTTPS, jwt, object};
 
 const CLIENTS: &str = "ClientTrafficPolicy/rules";
@@ -78,7 +78,7 @@ pub(super) fn tls_missing_intermediate() -> Result<()> {
     let lab = Lab::start(https(&leaf))?;
     let client = trusting(&lab, &root);
     Lab::all_fail(&client, "UnknownIssuer")?;
-    connections_fail(&lab, "Secret/tls", "", &["handshake", "tls.crt"])?;
+    connections_fail(&lab, GATEWAY, "spec.listeners[0].tls.certificateRefs", &["handshake", "tls.crt"])?;
     let chain =
         Pair { certificate: format!("{}{}", leaf.certificate, intermediate.certificate_of_its_own()), ..leaf.clone() };
     replace_certificate(&lab, &leaf, &chain)?;

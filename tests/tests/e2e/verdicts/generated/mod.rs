@@ -8,6 +8,7 @@ mod scene;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use gateway_shared::explain::findings::ROUTES_FAIL;
 use gateway_shared::explain::status::State;
 use gateway_tests::manifests::file;
 use gateway_tests::traffic::client::{Outcome, summary};
@@ -15,7 +16,7 @@ use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 
 use self::scene::{Scene, Shared};
-use super::commands::{Commands, Disagreement, Reports, state};
+use super::commands::{Commands, Disagreement, Reports, findings, state};
 use super::{in_parallel, variable};
 
 /// How many seeds share an agent and an Envoy. `make test` runs one batch.
@@ -144,7 +145,10 @@ fn judge(scene: &Scene, outcomes: &[Outcome], before: &Reports, after: &Reports)
     let (both, plan) = (states(after), &scene.plan);
     let [gateway, route] = both;
     let (none, all) = (outcomes.iter().all(Result::is_err), outcomes.iter().all(Result::is_ok));
-    let gateway_shows_it = plan.conduct.may_miss_route() && !plan.also_right_clients && gateway != State::Serving;
+    let [own_gateway, object] = scene.objects.clone();
+    // A warning that only points to Routes doesn't account for attempts that reach none.
+    let is_warned = after.get(&own_gateway).into_iter().flat_map(findings).any(|it| it.code != ROUTES_FAIL.code());
+    let gateway_shows_it = plan.conduct.may_miss_route() && !plan.also_right_clients && is_warned;
     let kind = if both.contains(&State::Unknown) {
         "the verdict is unknown although the proxy reports"
     } else if none && route == State::Serving && !gateway_shows_it {
@@ -158,6 +162,5 @@ fn judge(scene: &Scene, outcomes: &[Outcome], before: &Reports, after: &Reports)
     } else {
         return None;
     };
-    let [_, object] = scene.objects.clone();
     Some(Disagreement { kind, object, seen: format!("Gateway {gateway:?}, Route {route:?}") })
 }
