@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
 use gateway_shared::explain::report::Subject;
+use gateway_shared::explain::status::Row;
 use gateway_shared::inspect::traffic::{Sample, Traffic};
 use gateway_shared::proto::v1::Target;
 
@@ -12,6 +13,7 @@ use super::target;
 use crate::args::inspect::stats::Stats;
 use crate::args::output::{Document, Format};
 use crate::args::selection::Scope;
+use crate::args::source::Agent;
 use crate::client::Live;
 use crate::commands::status::{objects, verdicts};
 use crate::exit::{Exit, Failure, Outcome};
@@ -82,7 +84,7 @@ pub fn run(asked: &Stats, printer: &mut Printer<'_>) -> Outcome {
         let mut traffic = Traffic::between(first, last);
         let (at, rows) = match judged.take().filter(|(at, _): &(Instant, _)| at.elapsed() < JUDGED_EVERY) {
             Some(known) => known,
-            None => (Instant::now(), verdicts(object, if target.is_some() { scope } else { &anywhere }, &live)?),
+            None => (Instant::now(), beside_stream(object, if target.is_some() { scope } else { &anywhere }, agent)?),
         };
         traffic.judge(&rows);
         judged = Some((at, rows));
@@ -92,6 +94,12 @@ pub fn run(asked: &Stats, printer: &mut Printer<'_>) -> Outcome {
         Ok(if *watch { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
     })?;
     exit.ok_or_else(|| Failure::new(Exit::Undetermined, "the agent closed the stream before the measurement ended"))
+}
+
+/// The live verdicts. They are queried on another thread, because this one runs the stream of samples.
+fn beside_stream(object: &[String], scope: &Scope, agent: &Agent) -> Result<Vec<Row>, Failure> {
+    let queried = std::thread::scope(|threads| threads.spawn(|| verdicts(object, scope, &Live::new(agent)?)).join());
+    queried.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
 /// Keeps only the flows of `target` and of objects in scope.

@@ -13,9 +13,9 @@ pub(super) const FULL_PREFIX: &str = "%DOWNSTREAM_DIRECT_LOCAL_PORT% %FILTER_CHA
 /// The format that [`ConnectionLine::parse`] reads.
 pub(super) const CONNECTION_FORMAT: &str = "%DOWNSTREAM_DIRECT_LOCAL_PORT% %FILTER_CHAIN_NAME% \
      %DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT% %RESPONSE_FLAGS% %DURATION% %BYTES_RECEIVED% %BYTES_SENT% \
-     %UPSTREAM_CLUSTER_RAW% %UPSTREAM_HOST% %REQUESTED_SERVER_NAME:1% %DOWNSTREAM_HANDSHAKE_DURATION% \
+     %UPSTREAM_CLUSTER_RAW% %UPSTREAM_HOST% %DOWNSTREAM_HANDSHAKE_DURATION% \
      %DOWNSTREAM_LOCAL_CLOSE_REASON% %CONNECTION_TERMINATION_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON% \
-     %DOWNSTREAM_TRANSPORT_FAILURE_REASON%";
+     %DOWNSTREAM_TRANSPORT_FAILURE_REASON% %REQUESTED_SERVER_NAME%";
 
 /// The outcome of one request. A field that Envoy doesn't have is empty.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -153,12 +153,12 @@ impl<'l> ConnectionLine<'l> {
             sent: next()?.parse().unwrap_or_default(),
             cluster: next()?,
             endpoint: next()?,
-            has_server_name: !next()?.is_empty(),
             has_handshake: !next()?.is_empty(),
             close_reason: next()?,
             details: next()?,
             upstream_reason: next()?,
             downstream_reason: next()?,
+            has_server_name: !next()?.is_empty(),
         })
     }
 
