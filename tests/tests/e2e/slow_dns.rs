@@ -14,7 +14,7 @@ use gateway_tests::manifests::{http_route, service};
 use gateway_tests::wait;
 use tokio::net::UdpSocket;
 
-use crate::{policy, with_settings};
+use crate::{below_http, policy, with_settings};
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
@@ -42,9 +42,14 @@ impl Setup {
         let route = |name: &str, to: &str| {
             http_route(name, &format!("  hostnames: [{name}.example.com]\n  rules: [{{backendRefs: [{to}]}}]"))
         };
+        let tcp = format!(
+            "  listeners:\n  - {{name: tcp, protocol: TCP, port: {}, allowedRoutes: {{namespaces: {{from: All}}}}}}\n",
+            free_port()
+        );
         let documents = [
             with_settings(&format!("bootstrap: {{type: JSONPatch, jsonPatches: [{patch}]}}"))
-                .replace("PORT", &port.to_string()),
+                .replace("PORT", &port.to_string())
+                .replace("  listeners:\n", &tcp),
             service("shop", "cart", &[("127.0.0.1", cart.port)]),
             format!(
                 "{{apiVersion: gateway.envoyproxy.io/v1alpha1, kind: Backend, metadata: {{name: app, namespace: shop}}, \
@@ -82,7 +87,7 @@ impl Setup {
     /// Waits until `explain` has this verdict for the Route, and its findings have all `words`.
     async fn reports(&self, route: &str, verdict: Verdict, words: &[&str]) {
         wait::until(&format!("{verdict:?} with {words:?} for {route}"), async || {
-            let json = self.host.explain("HTTPRoute", "shop", route).await?;
+            let json = self.host.explain(if route == "tcp" { "TCPRoute" } else { "HTTPRoute" }, "shop", route).await?;
             let report: Report = serde_json::from_value(json.clone())?;
             let causes: String = report.layers.iter().flat_map(|it| &it.findings).map(|it| it.cause.as_str()).collect();
             anyhow::ensure!(report.verdict == verdict && words.iter().all(|word| causes.contains(word)), "{json}");
@@ -96,10 +101,12 @@ const CAUSE: [&str; 3] = ["DNS", "cart.corp.test", "Backend shop/app"];
 
 #[tokio::test]
 async fn a_silent_dns_server_breaks_only_the_route_that_needs_it() {
-    let setup = Setup::start(&[]).await;
+    let tcp = below_http::route("TCPRoute", "tcp", "", "{group: gateway.envoyproxy.io, kind: Backend, name: app}");
+    let setup = Setup::start(&[&tcp]).await;
     setup.serves("other").await;
     setup.reports("other", Verdict::Yes, &[]).await;
     setup.reports("named", Verdict::No, &CAUSE).await;
+    setup.reports("tcp", Verdict::No, &CAUSE).await;
     setup.respond(Duration::ZERO);
     setup.serves("named").await;
 }

@@ -65,6 +65,15 @@ pub(in crate::explain) fn with_causes(
     replace(catalogue::CLUSTER_WARMING, &|| {
         Some(found(catalogue::CLUSTER_WARMING, "a cluster is still warming: Envoy", own()?))
     });
+    replace(catalogue::NO_HEALTHY_ENDPOINT, &|| {
+        let down = pieces.clusters.iter().filter_map(|name| Some((name, admin.endpoints.get(name)?)));
+        let unresolved = down
+            .filter(|(_, count)| count.healthy == 0)
+            .map(|(name, count)| cluster(table, name).filter(|it| count.total == 0 && dns_names(it).next().is_some()));
+        let names = hostnames(facts, unresolved.collect::<Option<Vec<Cluster>>>()?.iter());
+        let wait = (format!("DNS to resolve {names}"), DNS_FIX);
+        Some(found(catalogue::NO_HEALTHY_ENDPOINT, "Envoy has no endpoint: it", wait))
+    });
     replace(catalogue::LISTENER_WARMING, &|| {
         let mut new = pieces.listeners.intersection(&admin.warming_listeners);
         let name = new.find(|name| !admin.active_listeners.contains(name))?;
@@ -118,8 +127,7 @@ fn has_eds(table: &Table, cluster: &str) -> bool {
 
 /// What warming clusters wait for. DNS comes first: a starting Envoy initializes the other clusters after it.
 fn of_clusters<'n>(facts: &Facts<'_>, table: &Table, names: impl Iterator<Item = &'n String>) -> Option<Wait> {
-    let decoded = |name: &String| Cluster::decode(table.of(ResourceType::Cluster).get(name)?.body.as_ref()).ok();
-    let clusters: Vec<Cluster> = names.filter_map(decoded).collect();
+    let clusters: Vec<Cluster> = names.filter_map(|name| cluster(table, name)).collect();
     let sockets = clusters.iter().flat_map(|cluster| {
         let each = cluster.transport_socket_matches.iter().filter_map(|it| it.transport_socket.as_ref());
         cluster.transport_socket.iter().chain(each)
@@ -129,13 +137,7 @@ fn of_clusters<'n>(facts: &Facts<'_>, table: &Table, names: impl Iterator<Item =
     }
     let with_dns: Vec<&Cluster> = clusters.iter().filter(|it| dns_names(it).next().is_some()).collect();
     if !with_dns.is_empty() {
-        let names =
-            with_dns.iter().flat_map(|it| dns_names(it)).map(|(name, metadata)| match metadata.and_then(named_in) {
-                Some((object, _)) if may_name(facts, &object) => format!("{name} ({object})"),
-                Some(_) => "the name of a backend in another namespace".to_owned(),
-                None => name.to_owned(),
-            });
-        let names = list(names.collect::<BTreeSet<_>>(), "and");
+        let names = hostnames(facts, with_dns.iter().copied());
         // Envoy doesn't show which of the two is outstanding.
         let checked = with_dns.iter().any(|it| !it.health_checks.is_empty());
         let or_check = if checked { ", or for the first health check" } else { "" };
@@ -147,6 +149,20 @@ fn of_clusters<'n>(facts: &Facts<'_>, table: &Table, names: impl Iterator<Item =
         checked if checked.is_empty() => Some((format!("the endpoints of {}", names(&mut clusters.iter())), RETRY)),
         checked => Some((format!("the first health check of {checked}"), HEALTH_FIX)),
     }
+}
+
+fn cluster(table: &Table, name: &str) -> Option<Cluster> {
+    Cluster::decode(table.of(ResourceType::Cluster).get(name)?.body.as_ref()).ok()
+}
+
+/// The DNS names of `clusters`, each with its backend.
+fn hostnames<'c>(facts: &Facts<'_>, clusters: impl Iterator<Item = &'c Cluster>) -> String {
+    let names = clusters.flat_map(dns_names).map(|(name, metadata)| match metadata.and_then(named_in) {
+        Some((object, _)) if may_name(facts, &object) => format!("{name} ({object})"),
+        Some(_) => "the name of a backend in another namespace".to_owned(),
+        None => name.to_owned(),
+    });
+    list(names.collect::<BTreeSet<_>>(), "and")
 }
 
 fn may_name(facts: &Facts<'_>, object: &Subject) -> bool {
