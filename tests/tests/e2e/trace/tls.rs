@@ -94,7 +94,7 @@ async fn passthrough_listener_gets_a_handshake_with_its_backend() {
     server.restart(Behavior::https(ca.expired("shop.test"))).await;
     scene.shows(&["tls://shop.test:PORT", "--live"], Problem, &["✗ invalid: it is only valid from 2001"]).await;
     server.restart(Behavior::Raw(b"HTTP/1.1 400 Bad Request\r\n\r\n")).await;
-    scene.shows(&[URL, "--live"], Problem, &["live ✗", "the backend doesn't speak TLS"]).await;
+    scene.shows(&[URL, "--live"], Problem, &["live ✗", "doesn't speak TLS", "EGX-5110"]).await;
 
     let demanding = Backend::start_tls("app", &ca.certificate("shop.test"), Some(&ca)).await;
     scene.apply(passthrough, &[&route, &app(&[demanding.port])]);

@@ -10,7 +10,7 @@ use super::report::{Considered, Flag, Logged, Observed, Rating, Response, Trace}
 use super::{Traffic, cause, traced, with_redirects};
 use crate::explain::facts::Facts;
 use crate::explain::facts::provenance::origin;
-use crate::explain::report::{Finding, Subject};
+use crate::explain::report::{Finding, Severity, Subject};
 use crate::explain::traffic::findings::of_request;
 use crate::explain::traffic::rule::Rule;
 use crate::trace::live::access_log::Entry;
@@ -32,14 +32,17 @@ pub fn with_results(facts: &Facts<'_>, gateway: Option<&ObjectKey>, recent: Trac
     let is_same = recent.answer.status == Some(400)
         && results.iter().any(|it| it.answer.response().is_some_and(|it| it.status == 400));
     if let Some(plain) = plain.filter(|plain| !is_same && plain.live.iter().all(Observed::is_well)) {
-        // A rejection proves nothing about the backend.
-        let succeeded = plain.is_well() && plain.live.iter().all(|it| it.rating(&plain.request) == Rating::Success);
-        let (findings, listener_findings) = (recent.findings, recent.listener_findings);
-        return if succeeded {
-            cause::after_success(facts, plain)
-        } else {
-            Trace { findings, listener_findings, ..plain }
-        };
+        // A rejection only shows that the rule works if it comes from the backend.
+        let is_of_backend =
+            |it: &Observed| it.log.as_ref().is_some_and(|log| log.details.as_deref() == Some("via_upstream"));
+        let works = |it: &Observed| it.rating(&plain.request) == Rating::Success || is_of_backend(it);
+        if plain.is_well() && plain.live.iter().all(works) {
+            return cause::after_success(facts, plain);
+        }
+        if recent.findings.iter().chain(&recent.listener_findings).all(|it| it.severity != Severity::Error) {
+            let Trace { findings, listener_findings, unknown, .. } = recent;
+            return Trace { findings, listener_findings, unknown, ..plain };
+        }
     }
     let finding = results.iter().find_map(|result| {
         let entry = result.log.as_ref()?.as_ref().ok()?;

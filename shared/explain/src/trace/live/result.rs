@@ -1,7 +1,7 @@
 //! What a proxy did with a live probe, and the failures that its HTTP status doesn't show.
 
 use super::access_log::Entry;
-use crate::explain::findings::{CHAIN_INCOMPLETE, CONNECTIONS_FAIL, GRPC_ERROR, NO_REPLY};
+use crate::explain::findings::{CHAIN_INCOMPLETE, CONNECTIONS_FAIL, GRPC_ERROR, NO_REPLY, WRONG_PROTOCOL};
 use crate::explain::report::Verdict;
 use crate::trace::filters::{PREFLIGHT_FIX, rejected_preflight};
 use crate::trace::report::{RequirementKind, Response, ServedChain, Trace};
@@ -93,7 +93,8 @@ fn of_connection(trace: &Trace, reply: &Reply) -> Option<(String, &'static str)>
         Reply::Closed(_) => "the backend refuses the connection, or closes it without sending data",
         _ => return None,
     };
-    Some((format!("{what} ({})", NO_REPLY.code()), "correct the port of the backend, or start the application there"))
+    let finding = if *reply == Reply::NotTls { WRONG_PROTOCOL } else { NO_REPLY };
+    Some((format!("{what} ({})", finding.code()), "correct the port of the backend, or start the application there"))
 }
 
 fn of_response(trace: &Trace, response: &Response) -> Option<(String, &'static str)> {
