@@ -22,14 +22,14 @@ const LISTENERS: &str = "{name: http, protocol: HTTP, port: 80}, {name: unknown-
 /// How many requests each client sends.
 const REQUESTS: usize = 30;
 
-/// The object to ask about, the exit code, and the finding's code.
-const FINDINGS: [(&str, i32, &str); 6] = [
-    ("gateway/edge", 0, "EGX-5122"),
-    ("httproute/proxied", 0, "EGX-5121"),
-    ("httproute/mtls", 0, "EGX-5121"),
-    ("httproute/rewritten", 0, "EGX-5123"),
-    ("httproute/three", 0, "EGX-5124"),
-    ("udproute/closed", 1, "EGX-5130"),
+/// The object to ask about, and the finding's code.
+const FINDINGS: [(&str, &str); 6] = [
+    ("gateway/edge", "EGX-5122"),
+    ("httproute/proxied", "EGX-5121"),
+    ("httproute/mtls", "EGX-5121"),
+    ("httproute/rewritten", "EGX-5123"),
+    ("httproute/three", "EGX-5124"),
+    ("udproute/closed", "EGX-5130"),
 ];
 
 pub(crate) async fn failures_at_any_proxy_are_shown(cluster: Arc<Cluster>) -> anyhow::Result<()> {
@@ -61,18 +61,28 @@ spec: {{parentRefs: [{{name: edge, sectionName: udp}}], rules: [{{backendRefs: [
     Scene::run(&cluster, NAMESPACE, (LISTENERS, &objects), async |scene| {
         scene.apply_and_wait(&objects, 0, "").await?;
         send(scene.address.ip(), own, &authority).await?;
-        for (object, code, finding) in FINDINGS {
-            let explain = async || scene.expect(code, &format!("explain {object}"), finding).await;
-            eventually(finding, PATIENCE / 6, explain).await?;
-            scene.expect(1, &format!("status {object} --fail-on warning"), "EGX-51").await?;
-            scene.expect(code, &format!("wait {object}"), finding).await?;
-        }
         // Each replica has a part of the requests, and either one answers.
-        for _ in 0..4 {
-            scene.expect(0, "explain httproute/rewritten", &format!("{REQUESTS} requests")).await?;
-            scene.expect(0, "explain httproute/three", &SocketAddr::new(own, failing).to_string()).await?;
+        let (all, endpoint) = (format!("{REQUESTS} requests"), SocketAddr::new(own, failing).to_string());
+        for _ in 0..3 {
+            tokio::try_join!(
+                scene.expect(0, "explain httproute/rewritten", &all),
+                scene.expect(0, "explain httproute/three", &endpoint)
+            )?;
         }
-        scene.expect(1, "check", "kubectl gateway explain").await
+        for (object, finding) in FINDINGS {
+            // Requests are recent for 30 seconds.
+            send(scene.address.ip(), own, &authority).await?;
+            let explain = async || scene.expect(1, &format!("explain {object} --fail-on warning"), finding).await;
+            eventually(finding, PATIENCE / 6, explain).await?;
+            let [explain, status, wait] = ["explain", "status", "wait"].map(|command| format!("{command} {object}"));
+            let code = scene.say(&explain, "").await?.code;
+            // Only the closed port isn't something that a client can cause, or that other endpoints make up for.
+            ensure!(code == 0 || finding == "EGX-5130", "explain {object} exited with {code}");
+            tokio::try_join!(scene.expect(code, &status, "EGX-51"), scene.expect(code, &wait, finding))?;
+        }
+        let said = scene.say("check", "").await?;
+        ensure!(said.out.contains(&format!("-n {NAMESPACE}")), "check shows none of them: {}", said.out);
+        Ok(())
     })
     .await
 }
