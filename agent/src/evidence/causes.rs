@@ -14,6 +14,7 @@ use super::EvidenceSources;
 use super::logs::LogFile;
 use super::proxy::Proxy;
 use crate::request_log::probe;
+use crate::translation::journal::milliseconds;
 
 /// How many lines of a local Envoy's log are searched.
 const LINES: usize = 2_000;
@@ -24,9 +25,7 @@ impl EvidenceSources {
     /// `live`, with the evidence for the causes of its failures.
     pub(super) async fn with_causes(&self, outcome: &Outcome, mut live: LiveEvidence) -> LiveEvidence {
         let (Some(log), Some(requests)) = (&self.request_log, &live.requests) else { return live };
-        if requests.values().any(|it| !it.others.is_empty()) {
-            live.changes = log.journal.recent_changes(SystemTime::now());
-        }
+        let mut has_failures = requests.values().any(|it| !it.others.is_empty());
         let wanted = probes::wanted(&Facts::new(outcome, &Sources::default(), Some(&live)));
         live.probes = probe::all(wanted, self.host.is_some()).await;
         for (ir_key, fleet) in &mut live.fleets {
@@ -38,11 +37,15 @@ impl EvidenceSources {
                 _ => None,
             });
             let Some((node, admin)) = failing else { continue };
+            has_failures = true;
             let reachable = self.reachable(outcome, ir_key).await.unwrap_or_default();
             if let Some((name, proxy)) = reachable.into_iter().find(|(name, _)| name == node) {
                 admin.counters.script_error =
-                    last_lines(name, proxy).await.iter().rev().find_map(|it| script_error(it));
+                    last_lines(name, proxy).await.iter().rev().find_map(|it| script_error(it, SystemTime::now()));
             }
+        }
+        if has_failures {
+            live.changes = log.journal.recent_changes(SystemTime::now());
         }
         live
     }
@@ -61,9 +64,40 @@ async fn last_lines(name: String, proxy: Proxy<'_>) -> Vec<String> {
     }
 }
 
-/// Reads `… script log: [string "function envoy_on_request(h)..."]:3: attempt to index a nil value`.
-fn script_error(line: &str) -> Option<ScriptError> {
-    let (_, error) = line.split_once("script log: [string \"")?.1.split_once("\"]:")?;
-    let (number, message) = error.split_once(": ")?;
-    Some(ScriptError { line: number.parse().ok()?, message: message.chars().take(MESSAGE).collect() })
+/// Reads `[2026-01-31 12:00:05.123]… script log: [string "function envoy_on_request(h)..."]:3: attempt to index …`.
+fn script_error(line: &str, now: SystemTime) -> Option<ScriptError> {
+    let (head, rest) = line.split_once("script log: [string \"")?;
+    let (number, message) = rest.split_once("\"]:")?.1.split_once(": ")?;
+    let (message, age) = (message.chars().take(MESSAGE).collect(), least_age(head, now).unwrap_or_default());
+    Some(ScriptError { line: number.parse().ok()?, message, age })
+}
+
+/// The least age of a log line, in milliseconds. Envoy writes its local time, and time zones differ by quarters of an hour.
+fn least_age(line: &str, now: SystemTime) -> Option<u64> {
+    const QUARTER: u64 = 15 * 60 * 1000;
+    /// How far Envoy's clock may be ahead.
+    const SKEW: u64 = 60 * 1000;
+    let mut numbers = line.split_once(']')?.0.rsplit([':', '.']).map(str::parse::<u16>);
+    let mut next = || numbers.next()?.ok().map(u64::from);
+    let written = next()? + next()? * 1000 + next()? * 60 * 1000;
+    Some(((milliseconds(now) + SKEW).checked_sub(written)? % QUARTER).saturating_sub(SKEW))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn a_script_error_has_its_line_its_message_and_its_age_in_any_time_zone() {
+        // 2026-01-31 12:00:10 UTC
+        let now = SystemTime::UNIX_EPOCH + Duration::from_secs(1_769_860_810);
+        let error = |time: &str| {
+            let line = format!("[2026-01-31 {time}][7][error][lua] script log: [string \"function f(h)...\"]:3: no: x");
+            script_error(&line, now).unwrap()
+        };
+        assert_eq!(error("12:00:05.250"), ScriptError { line: 3, message: "no: x".to_owned(), age: 4750 });
+        assert_eq!([error("17:45:05.250").age, error("12:00:12.000").age], [4750, 0]);
+    }
 }

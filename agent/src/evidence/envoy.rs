@@ -8,6 +8,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use gateway_shared::explain::facts::concern::Clusters;
 use gateway_shared::explain::facts::evidence::{AdminFacts, EndpointFailure};
+use gateway_shared::explain::facts::requests::RuleId;
 use gateway_shared::inspect::admin::config_dump::{
     Dump, LISTENERS, MADE, ROUTE_VERSIONS, ROUTES, ROUTES_BY_NAME, WARMING_CLUSTERS, facts, requests,
 };
@@ -79,7 +80,14 @@ pub(super) async fn ask<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     let unsure = facts.ailing.iter().filter(|it| matches!(it.what, EndpointFailure::MayRefuse { .. }));
     // Requests that bypass a failing rate limit service succeed, so only its counters show the failure.
     let limiter = Some(rate_limit_service::CLUSTER).filter(|name| clusters::is_mixed(&statuses, node, name, memory));
-    let unsure = limiter.into_iter().chain(unsure.map(|it| it.cluster.as_str()));
+    // Likewise, retries hide an endpoint that has begun to fail.
+    let asked = if let Clusters::Named(names) = clusters { Some(names) } else { None };
+    let retried = asked.into_iter().flatten().map(String::as_str).filter(|name| {
+        RuleId::parse(name).is_some()
+            && statuses.addresses(name).count() > 1
+            && clusters::is_mixed(&statuses, node, name, memory)
+    });
+    let unsure = limiter.into_iter().chain(retried).chain(unsure.map(|it| it.cluster.as_str()));
     let unsure: BTreeSet<String> = unsure.map(str::to_owned).take(BY_NAME).collect();
     let is_mixed = counters::is_mixed(&facts.counters);
     if is_mixed || !unsure.is_empty() {

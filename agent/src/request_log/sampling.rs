@@ -105,7 +105,9 @@ mod tests {
     /// The estimate and the factor for 1,000 requests of which every `step`th is logged.
     fn estimated(step: usize) -> (u64, u64) {
         let (mut sampling, mut window, at) = (Sampling::default(), Window::default(), 100_000);
-        (0..1000).step_by(100).for_each(|request| sampling.sampled(request + 1, Class::Success, at, at));
+        (0..1000)
+            .step_by(SAMPLE_ONE_IN as usize)
+            .for_each(|request| sampling.sampled(request + 1, Class::Success, at, at));
         for request in (0..1000).step_by(step) {
             sampling.logged(request, Class::Success, at);
             window.add(at);

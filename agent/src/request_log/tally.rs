@@ -171,19 +171,16 @@ impl Tally {
         }
     }
 
-    /// Counts each attempt of a request at its endpoint. All but the last one failed.
+    /// Counts the last attempt of a request at its endpoint. Envoy's counters show the endpoints of earlier ones.
     fn note_attempts(&mut self, Event { line, cause, class: _, at }: &Event<'_>, effect: Option<Effect>) {
         let is_answered = matches!(effect, None | Some(Effect::Answer));
         if is_answered && line.attempts > 1 {
             self.retried.add(*at);
         }
-        let mut earlier: Vec<&str> =
-            line.attempted.split(',').filter(|_| line.attempts > 1).take(FAILING_ENDPOINTS).collect();
-        earlier.pop_if(|last| *last == line.endpoint);
-        let is_of_endpoint = cause.is_some_and(|it| it.is_failure() && (it.is_of_backend() || line.has_flag("UT")));
-        for address in earlier.into_iter().chain(is_of_endpoint.then_some(line.endpoint)).filter(|it| !it.is_empty()) {
+        let address = kept(line.endpoint);
+        if cause.is_some_and(|it| it.is_failure() && (it.is_of_backend() || line.has_flag("UT"))) && !address.is_empty()
+        {
             self.endpoints.retain(|it| it.failed.sum(self.last) > 0);
-            let address = kept(address);
             if self.endpoints.len() < FAILING_ENDPOINTS && self.endpoints.iter().all(|it| it.address != address) {
                 self.endpoints.push(Attempts { address: address.to_owned(), first: *at, ..Attempts::default() });
             }

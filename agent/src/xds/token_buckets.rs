@@ -11,11 +11,11 @@ const VERSION: &str = "1";
 
 /// The buckets among `names`. A bucket has no name of its own, so it is always wrapped.
 fn resources(names: &[String]) -> impl Iterator<Item = Resource> {
-    let known = names.iter().filter(|name| Class::ALL.iter().any(|class| class.bucket_name() == *name));
-    known.take(Class::ALL.len()).map(|name| Resource {
-        name: name.clone(),
+    let known = Class::ALL.into_iter().filter(|class| names.iter().any(|name| name == class.bucket_name()));
+    known.map(|class| Resource {
+        name: class.bucket_name().to_owned(),
         version: VERSION.to_owned(),
-        resource: Some(Class::bucket()),
+        resource: Some(class.bucket()),
         ..Resource::default()
     })
 }
@@ -35,9 +35,7 @@ pub(super) fn delta(request: &DeltaDiscoveryRequest) -> Option<Vec<u8>> {
 pub(super) fn sotw(request: &DiscoveryRequest) -> Option<Vec<u8>> {
     let resources: Vec<Resource> = resources(&request.resource_names).collect();
     // The nonce records what was sent, so that a request for more buckets differs from an ACK.
-    let mut names: Vec<&str> = resources.iter().map(|it| it.name.as_str()).collect();
-    names.sort_unstable();
-    let nonce = names.join(",");
+    let nonce = resources.iter().map(|it| it.name.as_str()).collect::<Vec<_>>().join(",");
     let wrap = |it: &Resource| envoy_types::pb::google::protobuf::Any {
         type_url: Resource::type_url(),
         value: it.encode_to_vec(),

@@ -29,6 +29,8 @@ const BEFORE_MARK: char = '~';
 pub(super) struct Additions {
     /// More access logs.
     logs: Vec<AccessLog>,
+    /// The same, for a connection manager with a gRPC filter.
+    grpc_logs: Vec<AccessLog>,
     /// More access logs for the TCP listeners that serve routes.
     listener_logs: Vec<AccessLog>,
     /// By route configuration: a filter that runs before all others.
@@ -40,8 +42,10 @@ impl Additions {
     pub(super) fn add_request_log(&mut self, is_envoy_outdated: bool, cluster: &str) {
         if is_envoy_outdated {
             self.logs.extend(request_log::unlimited_request_logs(cluster));
+            self.grpc_logs.clone_from(&self.logs);
         } else {
-            self.logs.extend(request_log::request_logs(cluster));
+            self.logs.extend(request_log::request_logs(cluster, false));
+            self.grpc_logs.extend(request_log::request_logs(cluster, true));
             self.listener_logs.extend(request_log::connection_logs(cluster));
         }
     }
@@ -124,7 +128,8 @@ fn rename_reference(filter: &mut Filter, additions: &Additions, new_name: NewNam
     manager.http_filters.splice(0..0, additions.first_filters.get(&rds.route_config_name).cloned());
     let new = new_name(&rds.route_config_name, &manager.http_filters);
     let old = std::mem::replace(&mut rds.route_config_name, new.clone());
-    manager.access_log.extend_from_slice(&additions.logs);
+    let serves_grpc = manager.http_filters.iter().any(|filter| filter.name.starts_with("envoy.filters.http.grpc_"));
+    manager.access_log.extend_from_slice(if serves_grpc { &additions.grpc_logs } else { &additions.logs });
     *config = pack(&manager);
     Some((old, new))
 }

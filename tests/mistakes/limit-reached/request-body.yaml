@@ -3,6 +3,7 @@ body: 2000
 edit: {right: "1Mi", wrong: "1Ki"}
 answer:
   layer: warming
+  severity: warning
   code: EGX-5117
   object: BackendTrafficPolicy shop/rules
   field: spec.requestBuffer.limit

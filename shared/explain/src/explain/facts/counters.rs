@@ -53,4 +53,6 @@ pub struct ScriptError {
     pub line: u32,
     /// The message.
     pub message: String,
+    /// It is at least this many milliseconds old.
+    pub age: u64,
 }

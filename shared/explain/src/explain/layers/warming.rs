@@ -35,7 +35,7 @@ pub(in crate::explain) fn layer(facts: &Facts<'_>, subject: &Subject, provenance
         let index = facts.index(ir_key);
         let is_route = subject.kind.ends_with("Route");
         let judge = |cluster: &str| {
-            let is_of_http = is_route || RuleId::parse(cluster).is_some() || cluster.contains("policy/");
+            let is_of_http = is_route || RuleId::route(cluster).is_some() || cluster.contains("policy/");
             match (is_of_http && !index.is_proxied(cluster), has_log) {
                 (true, true) => Judge::Requests,
                 (false, true) if index.is_proxied(cluster) && has_connection_log => Judge::Connections,

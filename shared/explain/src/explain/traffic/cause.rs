@@ -105,7 +105,7 @@ pub enum Cause {
     NoRequest,
     /// The listener's connection limit.
     ConnectionLimit,
-    /// The backend of a TCP or TLS route sent nothing back.
+    /// The backend of a TCP route, a TLS route or a WebSocket sent nothing back.
     NoReply,
     /// The backend of a passthrough route sent less than a full TLS handshake takes.
     ShortReply,
@@ -258,7 +258,8 @@ impl Cause {
         let found = containing(BY_DETAILS, line.details).or_else(|| flagged(|flag| line.has_flag(flag)));
         Some(match (found, status) {
             // Either side ends a WebSocket by closing the connection.
-            (Some(Self::Reset), 101) if line.has_flag("UC") => return None,
+            (Some(Self::Reset), 101) if line.has_flag("UC") && line.sent != Some(0) => return None,
+            (Some(Self::Reset), 101) if line.has_flag("UC") => Self::NoReply,
             (Some(Self::Reset), _) if line.details.contains("too_large") => Self::Response,
             // Envoy responds with 408 while the request is incomplete.
             (Some(Self::IdleTimeout | Self::StreamDuration), 408) if !is_forwarded => Self::SlowClient,
@@ -280,21 +281,24 @@ impl Cause {
 
     /// Why a connection didn't get past its listener; `None` if it did.
     pub fn at_listener(line: &ConnectionLine<'_>) -> Option<Self> {
-        let has_data = line.received > 0 || line.sent > 0;
         if line.close_reason == "over_connection_limit" {
             return Some(Self::ConnectionLimit);
         }
-        if has_data || (line.has_handshake && !line.cluster.is_empty()) {
+        if line.received > 0 || line.sent > 0 {
             return None;
         }
-        let is_tls_error = line.downstream_reason.contains("SSL_routines") || line.close_reason.contains("timeout");
+        let is_tls_error = line.downstream_reason.contains("SSL_routines")
+            || (line.terminates_tls && line.close_reason.contains("transport_socket"));
+        // A TCP route connects to its backend before the handshake, and a client may wait for a greeting.
+        let is_routed = !line.cluster.is_empty() && (!line.terminates_tls || line.milliseconds >= PATIENT_MILLISECONDS);
         match containing(BY_TLS_ERROR, line.downstream_reason) {
             Some(cause) => Some(cause),
             None if line.chain.is_empty() && line.has_server_name => Some(Self::UnknownServerName),
             None if line.chain.is_empty() && line.has_flag("NR") => Some(Self::NoServerName),
-            None if line.has_handshake => Some(Self::NoRequest),
-            None if !line.flags.is_empty() || !line.endpoint.is_empty() => None,
-            None if is_tls_error || line.has_server_name => Some(Self::Handshake),
+            None if is_tls_error => Some(Self::Handshake),
+            None if is_routed || !line.flags.is_empty() => None,
+            None if line.has_handshake || (line.has_server_name && !line.cluster.is_empty()) => Some(Self::NoRequest),
+            None if line.has_server_name => Some(Self::Handshake),
             None => Some(Self::Silent),
         }
     }
@@ -304,7 +308,7 @@ impl Cause {
         if let Some(cause) = containing(BY_DETAILS, line.details) {
             return Some(cause);
         }
-        let is_passthrough = line.has_server_name && !line.has_handshake;
+        let is_passthrough = line.has_server_name && !line.terminates_tls;
         match (line.sent, flagged(|flag| line.has_flag(flag))) {
             (0, Some(_)) if line.upstream_reason.contains("TLS_error") => Some(Self::Tls),
             (0, Some(cause)) => Some(cause),

@@ -17,6 +17,9 @@ use crate::explain::words::list;
 /// The share of requests, in percent, that may need a retry before that is reported without an endpoint to blame.
 const RETRIED: u64 = 30;
 
+/// Fewer failures in a row than this may be chance.
+const FEW: u64 = 3;
+
 /// The endpoints of `rule` that fail nearly all attempts, each with how many failed.
 fn failing(rule: &Rule<'_>, requests: &RuleRequests, admins: &[&AdminFacts]) -> Vec<(String, u64)> {
     let fails = |it: &&EndpointAttempts| {
@@ -25,21 +28,26 @@ fn failing(rule: &Rule<'_>, requests: &RuleRequests, admins: &[&AdminFacts]) -> 
             && requests.last_success.is_some_and(|success| success < it.first)
     };
     let mut found: Vec<_> = requests.endpoints.iter().filter(fails).map(|it| (it.address.clone(), it.failed)).collect();
-    // Envoy doesn't log the endpoint of an attempt that got no connection and was retried.
-    if found.is_empty() && requests.retried >= RUN as u64 {
+    // Envoy doesn't log the endpoint of an attempt that was retried, but counts it.
+    if found.is_empty() && requests.retried >= RUN as u64 && admins.iter().any(|admin| in_envoy(rule, admin) > 1) {
         for cluster in clusters(rule.ir) {
             let refusing = admins.iter().flat_map(|admin| ailing(admin, &cluster)).filter(|it| it.used);
             found.extend(refusing.filter_map(|it| match it.what {
                 EndpointFailure::Refuses { attempts, seconds: _ } | EndpointFailure::MayRefuse { attempts } => {
                     Some((it.address.clone(), attempts))
                 }
-                EndpointFailure::Fails { requests: _ } => None,
+                EndpointFailure::Fails { requests } => (requests >= FEW).then(|| (it.address.clone(), requests)),
             }));
         }
         found.sort();
         found.dedup_by(|a, b| a.0 == b.0);
     }
     found
+}
+
+/// How many endpoints Envoy has for the rule.
+fn in_envoy(rule: &Rule<'_>, admin: &AdminFacts) -> usize {
+    clusters(rule.ir).filter_map(|it| Some(admin.endpoints.get(&it)?.total)).sum()
 }
 
 /// The finding, with the backend that it is about.
@@ -52,10 +60,9 @@ pub(super) fn finding<'f>(
     let addresses: Vec<String> = failing.iter().map(|(address, _)| address.clone()).collect();
     let backend = rule.backend(&Responses { endpoints: addresses.clone(), ..Responses::default() });
     let object = backend.as_ref().map_or_else(|| rule.subject(), |it| it.object.clone());
-    let in_envoy = |admin: &&AdminFacts| clusters(rule.ir).filter_map(|it| Some(admin.endpoints.get(&it)?.total)).sum();
     let total = match &backend {
         Some(backend) if rule.settings().len() > 1 => backend.setting.endpoints.len(),
-        _ => admins.first().map_or(0, in_envoy),
+        _ => admins.first().map_or(0, |admin| in_envoy(rule, admin)),
     };
     let retries = format!("{} of {answered} recent requests needed a retry", requests.retried);
     let is_hidden = requests.retried > 0 && requests.failed() < requests.retried;

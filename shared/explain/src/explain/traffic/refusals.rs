@@ -140,6 +140,7 @@ pub(super) fn no_success(rule: &Rule<'_>, backend: Option<&Backend<'_>>, respons
             None => found(format!("Envoy replaces the responses of {name}")),
         },
         Cause::DirectResponse => found("the rule has a direct response with an error status".to_owned()),
+        Cause::NoReply => found(format!("{name} closes each WebSocket before it sends anything")),
         Cause::Cancelled => found("clients cancel their requests before a response".to_owned()),
         _ => found(format!("requests stop at the {} stage", stages::stop(responses).stage.label())),
     };

@@ -8,6 +8,7 @@ use gateway_ir::route::http::HttpRoute;
 use super::rule::Rule;
 use crate::explain::facts::counters::ScriptError;
 use crate::explain::facts::evidence::AdminFacts;
+use crate::explain::facts::requests::WINDOW_SECONDS;
 use crate::explain::findings::SCRIPT_FAILS;
 use crate::explain::report::Finding;
 
@@ -28,6 +29,17 @@ pub(super) fn finding(rule: &Rule<'_>, ir_key: &str, admins: &[&AdminFacts]) -> 
     let periods = admins.iter().flat_map(|admin| &admin.counters.scripts).filter(|(prefix, _)| is_of_port(prefix));
     let errors: u64 = periods.filter(|(_, period)| period.is_recent).map(|(_, period)| period.errors).sum();
     let setting = rule.setting(EnvoyExtensionPolicy, "spec.lua").filter(|_| errors > 0)?;
+    // The counters have no times, and the log has.
+    let latest = admins.iter().find_map(|admin| admin.counters.script_error.as_ref());
+    let changes = rule.facts.live.into_iter().flat_map(|live| &live.changes);
+    let is_script = |kind: &str, key: String| {
+        (kind == "ConfigMap" && key.starts_with(&format!("{}/", setting.object.namespace)))
+            || (kind == setting.object.kind && key == setting.object.key())
+    };
+    let changed = changes.filter(|it| is_script(it.kind.kind(), it.key.to_string())).map(|it| it.age).min();
+    if latest.is_some_and(|error| error.age > changed.unwrap_or(u64::MAX).min(WINDOW_SECONDS * 1000)) {
+        return None;
+    }
 
     // Envoy counts the errors of all scripts on a port together, and its log doesn't name the script.
     let of_port = listeners.iter().filter(|it| it.core.port == core.port).flat_map(|it| it.routes.iter());
@@ -42,7 +54,7 @@ pub(super) fn finding(rule: &Rule<'_>, ir_key: &str, admins: &[&AdminFacts]) -> 
     let mut finding = SCRIPT_FAILS.found(setting.object, cause).at(setting.path);
     let mut all = listeners.iter().flat_map(|it| it.routes.iter()).flat_map(|route| scripts(route));
     // The log is that of all ports, and another policy's error is not for this caller.
-    if let Some(ScriptError { line, message }) = admins.iter().find_map(|admin| admin.counters.script_error.as_ref())
+    if let Some(ScriptError { line, message, age: _ }) = latest
         && all.all(|script| own.contains(script))
     {
         let is_safe =

@@ -123,7 +123,8 @@ pub(super) fn stop(responses: &Responses) -> Stop {
 /// The distribution of `requests`, at `listener` or at a Route; `None` if there are none.
 pub(crate) fn distribution(listener: &str, unit: &str, requests: &RuleRequests) -> Option<Distribution> {
     let mut stops: Vec<Stop> = Vec::new();
-    for stop in requests.others.iter().map(stop) {
+    let (preflights, others): (Vec<_>, Vec<_>) = requests.others.iter().partition(|it| it.cause() == Cause::Preflight);
+    for stop in others.into_iter().map(stop) {
         match stops.iter_mut().find(|known| known.outcome == stop.outcome) {
             Some(known) => known.count += stop.count,
             None => stops.push(stop),
@@ -134,7 +135,7 @@ pub(crate) fn distribution(listener: &str, unit: &str, requests: &RuleRequests) 
         listener: listener.to_owned(),
         unit: unit.to_owned(),
         total: requests.total(),
-        passed: requests.succeeded,
+        passed: requests.succeeded + preflights.iter().map(|it| it.count).sum::<u64>(),
         stops,
         estimated: requests.sampling > 1,
     })

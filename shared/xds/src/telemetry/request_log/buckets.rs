@@ -12,8 +12,6 @@ pub const TOKEN_BUCKET_TYPE_URL: &str = "type.googleapis.com/envoy.type.v3.Token
 
 /// The entries of one class that a proxy may send at once.
 const BURST: u32 = 2_000;
-/// The entries of one class that a proxy may send each second.
-const PER_SECOND: u32 = 50;
 
 /// The gRPC statuses of [`Class::Failure`]. Envoy takes a response without a status for UNKNOWN (2), so that is left out.
 pub(super) const GRPC_ERRORS: std::ops::RangeInclusive<u8> = 3..=16;
@@ -66,11 +64,19 @@ impl Class {
         }
     }
 
-    /// The bucket of each class.
-    pub fn bucket() -> wkt::Any {
+    /// The entries that a proxy may send each second.
+    const fn per_second(self) -> u32 {
+        match self {
+            Self::ClientError | Self::Failure | Self::FlaggedConnection => 50,
+            Self::Success | Self::Connection => 15,
+        }
+    }
+
+    /// Its bucket.
+    pub fn bucket(self) -> wkt::Any {
         pack(&TokenBucket {
             max_tokens: BURST,
-            tokens_per_fill: Some(uint32(PER_SECOND)),
+            tokens_per_fill: Some(uint32(self.per_second())),
             fill_interval: Some(seconds(1)),
         })
     }

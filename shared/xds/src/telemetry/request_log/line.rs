@@ -6,14 +6,14 @@ pub(super) const SHORT_FORMAT: &str = "%RESPONSE_CODE% %RESPONSE_FLAGS% %DURATIO
 
 /// What [`Line::parse_full`] reads before [`SHORT_FORMAT`]. One character of a CORS header shows that it is present.
 pub(super) const FULL_PREFIX: &str = "%DOWNSTREAM_DIRECT_LOCAL_PORT% %FILTER_CHAIN_NAME% \
-     %DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT% %UPSTREAM_REQUEST_ATTEMPT_COUNT% %UPSTREAM_HOSTS_ATTEMPTED% \
+     %DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT% %UPSTREAM_REQUEST_ATTEMPT_COUNT% %BYTES_SENT% \
      %RESP(grpc-status):2%%TRAILER(grpc-status):2% %REQ(access-control-request-method):1% \
      %RESP(access-control-allow-origin):1% %REQ(upgrade):1% ";
 
 /// The format that [`ConnectionLine::parse`] reads.
 pub(super) const CONNECTION_FORMAT: &str = "%DOWNSTREAM_DIRECT_LOCAL_PORT% %FILTER_CHAIN_NAME% \
      %DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT% %RESPONSE_FLAGS% %DURATION% %BYTES_RECEIVED% %BYTES_SENT% \
-     %UPSTREAM_CLUSTER_RAW% %UPSTREAM_HOST% %DOWNSTREAM_HANDSHAKE_DURATION% \
+     %UPSTREAM_CLUSTER_RAW% %UPSTREAM_HOST% %DOWNSTREAM_TLS_VERSION% %DOWNSTREAM_HANDSHAKE_DURATION% \
      %DOWNSTREAM_LOCAL_CLOSE_REASON% %CONNECTION_TERMINATION_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON% \
      %DOWNSTREAM_TRANSPORT_FAILURE_REASON% %REQUESTED_SERVER_NAME%";
 
@@ -42,10 +42,10 @@ pub struct Line<'l> {
     pub chain: &'l str,
     /// The client's address, as Envoy detects it.
     pub client: &'l str,
-    /// How many attempts Envoy made.
+    /// How many attempts Envoy made. It logs only the endpoint of the last one.
     pub attempts: u32,
-    /// The endpoints of the attempts that got a connection, separated by commas.
-    pub attempted: &'l str,
+    /// The bytes of the response's body, or of an upgraded connection; `None` in the short format.
+    pub sent: Option<u64>,
     /// The gRPC status in the response's headers or trailers.
     pub grpc_status: Option<u8>,
     /// Whether it was a CORS preflight request.
@@ -79,7 +79,9 @@ pub struct ConnectionLine<'l> {
     pub endpoint: &'l str,
     /// Whether the client sent a server name (SNI).
     pub has_server_name: bool,
-    /// Whether Envoy completed a TLS handshake with the client.
+    /// Whether its filter chain terminates TLS.
+    pub terminates_tls: bool,
+    /// Whether Envoy completed a TLS handshake with the client. Envoy records that only for HTTPS.
     pub has_handshake: bool,
     /// Why Envoy closed it.
     pub close_reason: &'l str,
@@ -123,7 +125,7 @@ impl<'l> Line<'l> {
             chain: next()?,
             client: next()?,
             attempts: next()?.parse().unwrap_or_default(),
-            attempted: next()?,
+            sent: next()?.parse().ok(),
             grpc_status: next()?.trim_matches('-').parse().ok(),
             is_preflight: !next()?.is_empty(),
             allows_origin: !next()?.is_empty(),
@@ -141,7 +143,7 @@ impl<'l> Line<'l> {
 impl<'l> ConnectionLine<'l> {
     /// Parses a line of [`CONNECTIONS`](super::CONNECTIONS) or its sample; `None` if it has another format.
     pub fn parse(text: &'l str) -> Option<Self> {
-        let mut fields = fields(text, 15);
+        let mut fields = fields(text, 16);
         let mut next = || fields.next();
         Some(Self {
             port: next()?.parse().ok()?,
@@ -153,6 +155,7 @@ impl<'l> ConnectionLine<'l> {
             sent: next()?.parse().unwrap_or_default(),
             cluster: next()?,
             endpoint: next()?,
+            terminates_tls: !next()?.is_empty(),
             has_handshake: !next()?.is_empty(),
             close_reason: next()?,
             details: next()?,
@@ -175,8 +178,7 @@ mod tests {
     #[test]
     fn the_grpc_status_is_read_from_headers_or_trailers() {
         let status = |field: &str| {
-            let text =
-                format!("80 chain 10.0.0.9 1 10.0.0.1:80 {field} - - - 200 - 3 route c 10.0.0.1:80 via_upstream -");
+            let text = format!("80 chain 10.0.0.9 1 0 {field} - - - 200 - 3 route c 10.0.0.1:80 via_upstream -");
             Line::parse_full(&text).unwrap().grpc_status
         };
         assert_eq!(["14-", "-0", "--"].map(status), [Some(14), Some(0), None]);

@@ -34,19 +34,19 @@ pub struct Log {
 }
 
 /// The requests that their token bucket admits. They are sent soon, so that the next query sees them.
-pub const REQUESTS: Log = Log { name: "gateway-agent/requests", delay: Duration::from_millis(150) };
+pub const REQUESTS: Log = Log { name: "gateway-agent/requests", delay: Duration::from_millis(200) };
 
 /// The connections that their token bucket admits.
 pub const CONNECTIONS: Log = Log { name: "gateway-agent/connections", delay: REQUESTS.delay };
 
 /// A random sample of all requests.
-pub const REQUEST_SAMPLE: Log = Log { name: "gateway-agent/request-sample", delay: Duration::from_millis(750) };
+pub const REQUEST_SAMPLE: Log = Log { name: "gateway-agent/request-sample", delay: Duration::from_millis(950) };
 
 /// A random sample of all connections.
 pub const CONNECTION_SAMPLE: Log = Log { name: "gateway-agent/connection-sample", delay: REQUEST_SAMPLE.delay };
 
 /// A sample has one of this many entries.
-pub const SAMPLE_ONE_IN: u32 = 100;
+pub const SAMPLE_ONE_IN: u32 = 250;
 
 /// Without token buckets: responses with an error status or a response flag.
 pub const ERRORS: Log = Log { name: "gateway-agent/errors", delay: Duration::from_millis(50) };
@@ -55,16 +55,16 @@ pub const ERRORS: Log = Log { name: "gateway-agent/errors", delay: Duration::fro
 /// with one is in both logs.
 pub const OTHERS: Log = Log { name: "gateway-agent/others", delay: Duration::from_millis(250) };
 
-/// The access logs of a connection manager.
-pub(crate) fn request_logs(cluster: &str) -> [AccessLog; 2] {
+/// The access logs of a connection manager. Each filter that a successful request passes costs Envoy time, so there are
+/// few, and the gRPC status is only checked if it `serves_grpc`. Elsewhere, gRPC errors share the bucket of successes.
+pub(crate) fn request_logs(cluster: &str, serves_grpc: bool) -> [AccessLog; 2] {
     let statuses = GRPC_ERRORS.map(i32::from).collect();
     let grpc_error = filter(FilterSpecifier::GrpcStatusFilter(GrpcStatusFilter { statuses, exclude: false }));
-    let below_400 = any([all([any([any_flag(), grpc_error]), token(Class::Failure)]), token(Class::Success)]);
-    let admitted = any([
-        all([status(Op::Le, 399), below_400]),
-        all([status(Op::Ge, 400), status(Op::Le, 499), token(Class::ClientError)]),
-        all([status(Op::Ge, 500), token(Class::Failure)]),
-    ]);
+    let failed = if serves_grpc { any([any_flag(), grpc_error]) } else { any_flag() };
+    let below_400 = any([all([failed, token(Class::Failure)]), token(Class::Success)]);
+    let errors =
+        any([all([status(Op::Le, 499), token(Class::ClientError)]), all([status(Op::Ge, 500), token(Class::Failure)])]);
+    let admitted = any([all([status(Op::Le, 399), below_400]), all([status(Op::Ge, 400), errors])]);
     let format = format!("{FULL_PREFIX}{SHORT_FORMAT}");
     [log(cluster, REQUESTS, &format, admitted), log(cluster, REQUEST_SAMPLE, &format, sample())]
 }
@@ -80,6 +80,8 @@ pub(crate) fn connection_logs(cluster: &str) -> [AccessLog; 2] {
 
 /// The access logs of a connection manager, for an Envoy that is too old for token buckets.
 pub(crate) fn unlimited_request_logs(cluster: &str) -> [AccessLog; 2] {
+    // An older Envoy requires a runtime key.
+    let status = |op, value| status_with_key(op, value, format!("gateway_agent.status_{value}"));
     let (errors, others) = (any([status(Op::Ge, 400), any_flag()]), all([status(Op::Le, 399), status(Op::Ge, 1)]));
     [log(cluster, ERRORS, SHORT_FORMAT, errors), log(cluster, OTHERS, SHORT_FORMAT, others)]
 }
@@ -102,8 +104,13 @@ fn any_flag() -> AccessLogFilter {
     filter(FilterSpecifier::ResponseFlagFilter(ResponseFlagFilter::default()))
 }
 
+/// Envoy would look up a runtime key for each request.
 fn status(op: Op, value: u32) -> AccessLogFilter {
-    let value = RuntimeUInt32 { default_value: value, runtime_key: format!("gateway_agent.status_{value}") };
+    status_with_key(op, value, String::new())
+}
+
+fn status_with_key(op: Op, default_value: u32, runtime_key: String) -> AccessLogFilter {
+    let value = RuntimeUInt32 { default_value, runtime_key };
     let comparison = Some(ComparisonFilter { op: op.into(), value: Some(value) });
     filter(FilterSpecifier::StatusCodeFilter(StatusCodeFilter { comparison }))
 }

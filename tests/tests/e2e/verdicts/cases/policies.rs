@@ -98,10 +98,9 @@ pub(super) fn one_abuser_rate_limited() -> Result<()> {
         other(last)?;
         Lab::some_fail(&abuser, 20, 19..21)?;
     }
-    let (object, field, cause) = ("BackendTrafficPolicy/rules", "spec.rateLimit", &["429", "one client"]);
-    lab.diagnoses(ROUTE, &Expected { object, field, cause, ..DENIED })?;
-    // The limit works as intended, so the warning ends when the abuser stops.
-    (11..=40).try_for_each(other)?;
+    let report = lab.is(ROUTE, gateway_shared::explain::status::State::Serving)?;
+    let stages: Vec<String> = report.layers.iter().flat_map(|layer| &layer.stages).map(|it| it.text()).collect();
+    anyhow::ensure!(stages.concat().contains("429 (rate limit, all from one client address)"), "{stages:?}");
     lab.all_serve()
 }
 
