@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 
 use gateway_shared::explain::question::Kind;
-use gateway_shared::explain::report::Subject;
+use gateway_shared::explain::report::{Severity, Subject};
 use gateway_shared::trace::Unclear;
 use gateway_shared::trace::report::Trace;
+use gateway_shared::trace::request::Protocol;
 use tonic::Status;
 
 use super::Visitor;
@@ -43,6 +44,18 @@ pub async fn covered(mut trace: Trace, visitor: &Visitor) -> Result<Trace, Statu
         {
             filter.policy = None;
         }
+        if filter.policy.is_none() {
+            filter.details.clear();
+        }
+    }
+    if let Some(gateway) = &trace.gateway
+        && !visitor.may_get(gateway).await?
+    {
+        if trace.listener_findings.iter().any(|finding| finding.severity == Severity::Error) {
+            trace.cause = trace.cause.map(|_| "details require permission to get the Gateway".to_owned());
+            trace.fix.clear();
+        }
+        trace.listener_findings.clear();
     }
     let sees_winner = trace.winner().is_some_and(|route| route.object.is_some());
     let sees_gateway = match &trace.gateway {
@@ -52,12 +65,14 @@ pub async fn covered(mut trace: Trace, visitor: &Visitor) -> Result<Trace, Statu
     if !sees_gateway {
         (trace.gateway, trace.client) = (None, None);
         (trace.fleet, trace.listener, trace.addresses) = (String::new(), String::new(), Vec::new());
+        trace.unknown = trace.unknown.map(|_| "details require permission to get the Route or the Gateway".to_owned());
         // Fix actions would reveal the name of the proxy Deployment.
         trace.fix.retain(|fix| fix.action.is_none());
     }
     if !sees_winner && trace.winner().is_some() {
         trace.filters.clear();
         trace.changes.clear();
+        trace.findings.clear();
         trace.backends.clear();
         trace.sent = None;
         trace.fix.clear();
@@ -84,8 +99,9 @@ pub async fn covered(mut trace: Trace, visitor: &Visitor) -> Result<Trace, Statu
 /// Requires that `visitor` may have the agent send this request.
 ///
 /// A read-only request requires `get` on the matching Route, or on the Gateway if no Route matches. The visitor sees
-/// the outcome, not the content of the response. Other methods, and headers that proxies trust, require `update`: a
-/// user who can update the Route can already redirect its requests anywhere.
+/// the outcome, not the content of the response. A TCP or TLS probe sends no data, and is read-only too. Other methods,
+/// datagrams, and headers that proxies trust, such as a PROXY header, require `update`: a user who can update the Route
+/// can already redirect its requests anywhere.
 ///
 /// # Errors
 /// `PERMISSION_DENIED` with the missing permission, `UNAVAILABLE` when the access review fails.
@@ -93,7 +109,14 @@ pub async fn may_send(trace: &Trace, visitor: &Visitor) -> Result<(), Status> {
     if matches!(visitor, Visitor::Anybody { .. }) {
         return Ok(());
     }
-    let reads = matches!(trace.request.method.as_str(), "GET" | "HEAD" | "OPTIONS");
+    let reads = match trace.request.protocol {
+        _ if trace.request.proxy_header => false,
+        Protocol::Http => {
+            matches!(trace.request.method.as_str(), "GET" | "HEAD" | "OPTIONS") && !trace.request.is_grpc()
+        }
+        Protocol::Tcp => true,
+        Protocol::Udp => false,
+    };
     let believed = |(name, _): &(String, String)| {
         BELIEVED.iter().any(|prefix| name.starts_with(prefix)) || matches!(name.as_str(), "forwarded" | "x-real-ip")
     };
@@ -188,6 +211,51 @@ mod tests {
         // Another's Route may take it: nobody can tell.
         trace.considered.first_mut().unwrap().unsure = true;
         assert!(may_send(&trace, &owner).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn tcp_probe_needs_get_on_its_route_and_a_proxy_header_or_datagram_needs_update() {
+        const GET: &str = "get tcproutes.gateway.networking.k8s.io cart in namespace shop";
+        const UPDATE: &str = "update tcproutes.gateway.networking.k8s.io cart in namespace shop";
+        const GATEWAY: &str = "get gateways.gateway.networking.k8s.io edge in namespace infra";
+        let mut trace = request();
+        trace.considered.last_mut().unwrap().object.as_mut().unwrap().kind = "TCPRoute".to_owned();
+        for (protocol, proxy_header, wanted) in [
+            (Protocol::Tcp, false, [false, true, true]),
+            (Protocol::Tcp, true, [false, false, true]),
+            (Protocol::Http, true, [false, false, true]),
+            (Protocol::Udp, false, [false, false, true]),
+        ] {
+            (trace.request.protocol, trace.request.proxy_header) = (protocol, proxy_header);
+            let mut allowed = Vec::new();
+            for permissions in [&[GATEWAY][..], &[GET], &[GET, UPDATE]] {
+                allowed.push(may_send(&trace, &visitor(permissions)).await.is_ok());
+            }
+            assert_eq!(allowed, wanted, "{protocol:?} {proxy_header}");
+        }
+    }
+
+    #[tokio::test]
+    async fn findings_and_policy_details_need_permission_to_get_their_object() {
+        const CART: &str = "get httproutes.gateway.networking.k8s.io cart in namespace shop";
+        let mut trace = request();
+        let object = json!({"kind": "SecurityPolicy", "namespace": "infra", "name": "rules"});
+        let finding = |cause| {
+            let finding =
+                json!({"code": "", "severity": "warning", "object": object, "cause": cause, "fix": [], "docs": ""});
+            serde_json::from_value(finding).unwrap()
+        };
+        (trace.findings, trace.listener_findings) = (vec![finding("of the rule")], vec![finding("of the listener")]);
+        let filter = json!({"filter": "rbac", "does": "denies", "policy": object, "details": ["of the policy"]});
+        trace.filters = vec![serde_json::from_value(filter).unwrap()];
+        for (allowed, wanted) in [(&[CART][..], [true, false, false]), (&[], [false; 3])] {
+            let told = serde_json::to_string(&covered(trace.clone(), &visitor(allowed)).await.unwrap()).unwrap();
+            assert_eq!(
+                ["of the rule", "of the listener", "of the policy"].map(|it| told.contains(it)),
+                wanted,
+                "{told}"
+            );
+        }
     }
 
     #[tokio::test]

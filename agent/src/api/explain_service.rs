@@ -27,7 +27,7 @@ use gateway_shared::proto::v1::{
     VersionRequest, VersionResponse,
 };
 use gateway_shared::trace::journey::Journey;
-use gateway_shared::trace::live::{Probe, ProxyResult};
+use gateway_shared::trace::live::{Probe, ProbeResult};
 use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Request as Asked;
 use gateway_shared::trace::{Unclear, live, predict, trace};
@@ -151,7 +151,7 @@ impl ExplainService {
 
     /// Traces a request and stores its Gateway in `wanted`. `results` are those of sending it, if it was sent. The trace
     /// is not yet redacted for `visitor`.
-    async fn follow(&self, visitor: &Visitor, wanted: &mut Wanted, results: Vec<ProxyResult>) -> Result<Trace, Status> {
+    async fn follow(&self, visitor: &Visitor, wanted: &mut Wanted, results: Vec<ProbeResult>) -> Result<Trace, Status> {
         let translated = self.translated().await?;
         let Wanted { request, gateway } = &*wanted;
         let way = match about(&translated, |facts| predict(facts, request, gateway.as_ref())) {
@@ -174,7 +174,11 @@ impl ExplainService {
         self.answer_about(&objects, translated, concern, nameable, move |facts| {
             let trace = trace(facts, &request, gateway.as_ref())
                 .map_err(|_| Status::unavailable("the Gateways changed during the trace; try again"))?;
-            Ok(if results.is_empty() { trace } else { live::with_results(facts, gateway.as_ref(), trace, &results) })
+            Ok(if results.is_empty() {
+                trace
+            } else {
+                live::with_probe_results(facts, gateway.as_ref(), trace, &results)
+            })
         })
         .await
     }

@@ -18,6 +18,8 @@ use crate::translation::journal::milliseconds;
 
 /// How many lines of a local Envoy's log are searched.
 const LINES: usize = 2_000;
+/// The most errors whose ages are kept.
+const ERRORS: usize = 256;
 /// The most characters that are kept of a script's error.
 const MESSAGE: usize = 200;
 
@@ -40,8 +42,12 @@ impl EvidenceSources {
             has_failures = true;
             let reachable = self.reachable(outcome, ir_key).await.unwrap_or_default();
             if let Some((name, proxy)) = reachable.into_iter().find(|(name, _)| name == node) {
-                admin.counters.script_error =
-                    last_lines(name, proxy).await.iter().rev().find_map(|it| script_error(it, SystemTime::now()));
+                let (lines, now) = (last_lines(name, proxy).await, SystemTime::now());
+                let errors = lines.iter().rev().filter_map(|line| script_error(line, now)).take(ERRORS);
+                admin.counters.script_error = errors.reduce(|mut latest, earlier| {
+                    latest.ages.extend(earlier.ages);
+                    latest
+                });
             }
         }
         if has_failures {
@@ -69,7 +75,7 @@ fn script_error(line: &str, now: SystemTime) -> Option<ScriptError> {
     let (head, rest) = line.split_once("script log: [string \"")?;
     let (number, message) = rest.split_once("\"]:")?.1.split_once(": ")?;
     let (message, age) = (message.chars().take(MESSAGE).collect(), least_age(head, now).unwrap_or_default());
-    Some(ScriptError { line: number.parse().ok()?, message, age })
+    Some(ScriptError { line: number.parse().ok()?, message, ages: vec![age] })
 }
 
 /// The least age of a log line, in milliseconds. Envoy writes its local time, and time zones differ by quarters of an hour.
@@ -97,7 +103,7 @@ mod tests {
             let line = format!("[2026-01-31 {time}][7][error][lua] script log: [string \"function f(h)...\"]:3: no: x");
             script_error(&line, now).unwrap()
         };
-        assert_eq!(error("12:00:05.250"), ScriptError { line: 3, message: "no: x".to_owned(), age: 4750 });
-        assert_eq!([error("17:45:05.250").age, error("12:00:12.000").age], [4750, 0]);
+        assert_eq!(error("12:00:05.250"), ScriptError { line: 3, message: "no: x".to_owned(), ages: vec![4750] });
+        assert_eq!([error("17:45:05.250").ages, error("12:00:12.000").ages], [[4750], [0]]);
     }
 }

@@ -15,8 +15,8 @@ pub mod protocol;
 pub mod service;
 pub mod session;
 pub mod tls;
-mod token_cache;
 mod token_buckets;
+mod token_cache;
 
 #[cfg(test)]
 mod client;

@@ -9,7 +9,7 @@ use gateway_shared::explain::facts::Facts;
 use gateway_shared::explain::filter::Filter;
 use gateway_shared::explain::fix::edit;
 use gateway_shared::explain::question::Question;
-use gateway_shared::explain::report::{Finding, Report};
+use gateway_shared::explain::report::{Finding, Report, Verdict};
 use gateway_shared::explain::status::{Row, State, state_of};
 
 use crate::args::explain::{Explain, FixHow};
@@ -153,11 +153,14 @@ pub(super) fn name_line(finding: &mut Finding, files: &[SourceFile]) {
     }
 }
 
-/// The exit code for a report: that of its row in `status`. An object of another controller doesn't fail a list, but
-/// here the user asked whether it serves.
+/// The exit code for a report: that of its row in `status`. An object of another controller, or a policy without a
+/// target, doesn't fail a list, but here the user asked whether it serves.
 fn exit(report: &Report, live: bool, fail_on: FailOn) -> Exit {
     match state_of(&report.layers, live).0 {
         State::Foreign => Exit::Problem,
+        State::Warning if live && report.verdict == Verdict::Unknown && fail_on != FailOn::Warning => {
+            Exit::Undetermined
+        }
         state => status::exit(state, live, fail_on),
     }
 }

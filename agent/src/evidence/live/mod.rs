@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime};
 
 use gateway_shared::pipeline::Outcome;
 use gateway_shared::trace::live::access_log::{AccessLog, Entry};
-use gateway_shared::trace::live::{Probe, ProxyResult, Reply, Target};
+use gateway_shared::trace::live::{Probe, ProbeResult, Reply, Target};
 use gateway_shared::trace::report::{Response, ServedChain};
 use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _};
 use tokio::time::{Instant, timeout_at};
@@ -42,7 +42,7 @@ impl EvidenceSources {
         target: &Target,
         client: &Client<'_>,
         all: bool,
-    ) -> Result<Vec<ProxyResult>, String> {
+    ) -> Result<Vec<ProbeResult>, String> {
         if self.pods.is_some() && matches!(target.probe, Probe::Datagram(_)) {
             return Err("the agent reaches proxy pods by port forwarding, which doesn't carry UDP".to_owned());
         }
@@ -66,7 +66,7 @@ struct Progress {
 }
 
 /// The result of one probe through one proxy.
-async fn one(name: String, proxy: Proxy<'_>, target: &Target, client: &Client<'_>) -> ProxyResult {
+async fn one(name: String, proxy: Proxy<'_>, target: &Target, client: &Client<'_>) -> ProbeResult {
     let mut progress = Progress::default();
     let before = proxy.log_length().await;
     let answer = probe(&proxy, target, client, &mut progress).await.unwrap_or_else(|failure| failure);
@@ -80,7 +80,7 @@ async fn one(name: String, proxy: Proxy<'_>, target: &Target, client: &Client<'_
         Ok(log) => Some(Err(format!("the proxy writes its access log to the file {}", log.path))),
         Err(why) => Some(Err(why.clone())),
     };
-    ProxyResult { proxy: name, answer, chain, log }
+    ProbeResult { proxy: name, answer, chain, log }
 }
 
 /// Connects and sends the probe.

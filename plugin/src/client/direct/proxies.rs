@@ -200,6 +200,10 @@ async fn get(sender: &mut SendRequest<Empty<Bytes>>, path: &str) -> Result<Strin
     sender.ready().await.map_err(|error| causes(&error))?;
     let request = Request::get(path).header(HOST, "localhost").body(Empty::new()).map_err(|error| error.to_string())?;
     let response = sender.send_request(request).await.map_err(|error| causes(&error))?;
+    // Envoy doesn't know a kind of resource until it has created the first, such as routes while it starts.
+    if response.status() == StatusCode::NOT_FOUND && path.starts_with("/config_dump?resource=") {
+        return response.into_body().collect().await.map(|_| "{}".to_owned()).map_err(|error| causes(&error));
+    }
     if response.status() != StatusCode::OK {
         return Err(format!("status {} for {path}", response.status()));
     }

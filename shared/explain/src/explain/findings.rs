@@ -392,8 +392,8 @@ catalogue! {
         "A request or response is larger than Envoy accepts. Clients get status 413, 431, 500 or 502.",
         "Raise the limit that the finding names, or send less.";
     ALL_DENIED = 5118, Warning, "A policy denies every request",
-        "All recent requests got status 401, 403 or 429 from a policy. That may be intended. The check ignores \
-         requests without credentials.",
+        "Nearly all recent requests got status 401, 403 or 429 from a policy, or a redirect to its login page. That may \
+         be intended.",
         "Compare the clients' credentials, addresses and request rate with the policy.";
     ENVOY_ERROR = 5119, Error, "Envoy responds with an error",
         "A filter of Envoy responds with a status of 500 or more: fault injection, admission control, a script or a module.",
@@ -411,13 +411,13 @@ catalogue! {
     NO_SUCCESS = 5123, Warning, "No request succeeds",
         "All or nearly all recent requests stopped at one stage, or got only redirects or a status from 400 to 499. The \
          finding says where they stopped and what they got. That may be intended.",
-        "Run `kubectl gateway trace --live` with a client's request.";
+        "Run `kubectl gateway trace URL --live` with a client's request.";
     ENDPOINT_FAILS = 5124, Warning, "An endpoint fails while the others work",
         "Nearly all attempts at one endpoint of the backend fail. Retries may hide that from clients.",
         "Fix or remove the endpoint, or let outlier detection (`healthCheck.passive`) eject it.";
     NOT_RECOVERED = 5125, Warning, "No request has succeeded since an outage",
         "The rule's last requests failed, and it has had no traffic since.",
-        "Send a request, for example with `kubectl gateway trace --live`. The warning ends when one succeeds.";
+        "Send a request, for example with `kubectl gateway trace URL --live`. The warning ends when one succeeds.";
     SCRIPT_FAILS = 5126, Warning, "A Lua script fails",
         "The script raises an error. Envoy lets the request continue, so the script's checks don't apply.",
         "Correct the script. The proxy's log has the message and the line.";

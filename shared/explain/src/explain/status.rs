@@ -257,7 +257,8 @@ pub fn state_of(layers: &[Layer], is_live: bool) -> (State, Option<&Layer>) {
     let (warned, unused) = (layers.iter().find(|it| it.has_warning()), layers.first().filter(|it| it.is_unused()));
     match (first(Verdict::No), first(Verdict::Unknown).filter(|_| unused.is_none()), warned) {
         (Some(layer), ..) => (if is_foreign(layer) { State::Foreign } else { State::Broken }, Some(layer)),
-        (None, Some(layer), _) if is_live => (State::Unknown, Some(layer)),
+        // No evidence could decide the layers of an object that has no effect.
+        (None, Some(layer), _) if is_live && layer.reason() != Layer::NO_CONFIGURATION => (State::Unknown, Some(layer)),
         (None, _, Some(layer)) => (State::Warning, Some(layer)),
         (None, Some(layer), None) if layer.reason() == NO_AGENT => (State::Valid, Some(layer)),
         (None, Some(layer), None) => (State::Unknown, Some(layer)),

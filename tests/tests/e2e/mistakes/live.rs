@@ -79,7 +79,8 @@ impl<'a> Running<'a> {
         }
         self.answers(&case).map_err(|why| format!("live, after the fix, {why}"))?;
         soon(|| {
-            self.send(&case, REQUESTS);
+            // Many redirects to a login page and no other response would be a warning.
+            self.send(&case, if case.is_of_traffic() { REQUESTS } else { 0 });
             match explain(&case, &agent, "")? {
                 (Exit::Fine, report) if worst(&report).is_none() => answer::all_are_well(&answer::states(&agent, "")?),
                 (exit, report) => Err(format!("explain ends with {exit:?}: {:#?}", worst(&report))),
@@ -103,10 +104,8 @@ impl<'a> Running<'a> {
         let mut requests = REQUESTS;
         soon(|| match self.send(case, requests) {
             0 => Ok(()),
-            succeeded => {
-                if succeeded < requests {
-                    requests = 3 * REQUESTS;
-                }
+            _ => {
+                requests = 4 * REQUESTS;
                 Err("requests succeed".to_owned())
             }
         })?;

@@ -53,6 +53,6 @@ pub struct ScriptError {
     pub line: u32,
     /// The message.
     pub message: String,
-    /// It is at least this many milliseconds old.
-    pub age: u64,
+    /// The least age of this error and of some earlier ones of any script, in milliseconds, the latest first.
+    pub ages: Vec<u64>,
 }

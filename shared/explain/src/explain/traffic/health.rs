@@ -9,8 +9,8 @@ pub(super) const NEARLY_ALL: u64 = 80;
 /// The share of requests, in percent, from which failures are reported.
 pub(crate) const NOTABLE: u64 = 2;
 
-/// The number of failures in a row that are an outage, however many requests succeeded before. Fewer may be one client
-/// that repeats one bad request.
+/// The number of failures in a row that are an outage, however many requests succeeded before. A shorter run
+/// has to outnumber those, since it may be one client that repeats one bad request.
 const OUTAGE_RUN: u64 = 20;
 
 /// Whether `part` is at least `percent` of `whole`.
@@ -52,7 +52,7 @@ impl RuleRequests {
         let is_nearly_all = is_share(failed, failed + answered, NEARLY_ALL) && self.successes_in_a_row == 0;
         if failed == 0 || is_turn(self.successes_in_a_row, answered, failed) {
             Health::Fine
-        } else if (is_nearly_all && is_sure) || (has_begun && run >= self.scaled(OUTAGE_RUN)) {
+        } else if (is_nearly_all && is_sure) || (has_begun && run >= self.scaled(OUTAGE_RUN).min(answered) && is_sure) {
             Health::Failing
         } else if has_begun || is_share(failed, failed + answered, NOTABLE) {
             Health::Degraded
@@ -115,6 +115,7 @@ mod tests {
             ("", Health::Fine),
             ("x", Health::Failing),
             (".xxxxxx", Health::Failing),
+            ("......xxxxxx", Health::Failing),
             (&format!("{good}xxxxxx"), Health::Degraded),
             (&format!("{good}{}", "x".repeat(20)), Health::Failing),
             (&format!("{good}x."), Health::Fine),

@@ -144,5 +144,5 @@ pub(super) fn no_success(rule: &Rule<'_>, backend: Option<&Backend<'_>>, respons
         Cause::Cancelled => found("clients cancel their requests before a response".to_owned()),
         _ => found(format!("requests stop at the {} stage", stages::stop(responses).stage.label())),
     };
-    finding.fix("if that isn't intended, run `kubectl gateway trace --live` with a client's request")
+    finding.fix("if that isn't intended, run `kubectl gateway trace URL --live` with a client's request")
 }

@@ -15,12 +15,24 @@ use crate::explain::report::Finding;
 /// How the messages of Lua's own errors begin. They name variables and types, and no value of a request.
 const OWN_MESSAGES: [&str; 3] = ["attempt to ", "bad argument ", "stack overflow"];
 
+/// How long Envoy may take to apply a change.
+const APPLIED_MILLISECONDS: u64 = 3_000;
+
 fn scripts(route: &HttpRoute) -> impl Iterator<Item = &str> {
     route.envoy_extensions.iter().flat_map(|it| &it.luas).filter_map(|lua| lua.code.as_deref())
 }
 
-/// The finding for `rule`, which has recent requests, if a script on its port fails.
-pub(super) fn finding(rule: &Rule<'_>, ir_key: &str, admins: &[&AdminFacts]) -> Option<Finding> {
+/// Whether errors with these `ages` are not recent, or are those of the script before it `changed`. Envoy runs that one
+/// for a moment longer, so a few of the `requests` since the change may have met it.
+fn is_over(ages: &[u64], changed: Option<u64>, requests: u64) -> bool {
+    let Some(&latest) = ages.first() else { return false };
+    let since = |changed| ages.iter().filter(|age| **age <= changed).count() as u64;
+    latest > WINDOW_SECONDS * 1000
+        || changed.is_some_and(|it| latest + APPLIED_MILLISECONDS > it && since(it) * 2 < requests)
+}
+
+/// The finding for `rule`, which has this many recent `requests`, if a script on its port fails.
+pub(super) fn finding(rule: &Rule<'_>, ir_key: &str, requests: u64, admins: &[&AdminFacts]) -> Option<Finding> {
     scripts(rule.ir).next()?;
     let listeners = &rule.facts.outcome.translation.xds.get(ir_key)?.http;
     let core = &listeners.iter().find(|it| *it.core.name == *rule.listener.ir_name)?.core;
@@ -37,7 +49,7 @@ pub(super) fn finding(rule: &Rule<'_>, ir_key: &str, admins: &[&AdminFacts]) -> 
             || (kind == setting.object.kind && key == setting.object.key())
     };
     let changed = changes.filter(|it| is_script(it.kind.kind(), it.key.to_string())).map(|it| it.age).min();
-    if latest.is_some_and(|error| error.age > changed.unwrap_or(u64::MAX).min(WINDOW_SECONDS * 1000)) {
+    if latest.is_some_and(|error| is_over(&error.ages, changed, requests)) {
         return None;
     }
 
@@ -54,7 +66,7 @@ pub(super) fn finding(rule: &Rule<'_>, ir_key: &str, admins: &[&AdminFacts]) -> 
     let mut finding = SCRIPT_FAILS.found(setting.object, cause).at(setting.path);
     let mut all = listeners.iter().flat_map(|it| it.routes.iter()).flat_map(|route| scripts(route));
     // The log is that of all ports, and another policy's error is not for this caller.
-    if let Some(ScriptError { line, message, age: _ }) = latest
+    if let Some(ScriptError { line, message, ages: _ }) = latest
         && all.all(|script| own.contains(script))
     {
         let is_safe =

@@ -4,7 +4,7 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_translate::decision::RouteKind;
 use gateway_xds::request_log::Line;
 
-pub use self::result::{ProxyResult, Reply};
+pub use self::result::{ProbeResult, ProxyResult, Reply};
 pub use self::target::{Probe, Target, target};
 use super::report::{Considered, Flag, Logged, Observed, Rating, Response, Trace};
 use super::{Traffic, cause, traced, with_redirects};
@@ -21,9 +21,19 @@ pub(super) mod flags;
 mod result;
 mod target;
 
+/// [`with_probe_results`] for plain HTTP requests.
+pub fn with_results(facts: &Facts<'_>, gateway: Option<&ObjectKey>, recent: Trace, results: &[ProxyResult]) -> Trace {
+    with_probe_results(facts, gateway, recent, &results.iter().cloned().map(ProbeResult::from).collect::<Vec<_>>())
+}
+
 /// Adds the `results` of sending a request to its trace. If the configuration alone predicts them, earlier failures
 /// don't count. Otherwise the cause is that of the first request that failed.
-pub fn with_results(facts: &Facts<'_>, gateway: Option<&ObjectKey>, recent: Trace, results: &[ProxyResult]) -> Trace {
+pub fn with_probe_results(
+    facts: &Facts<'_>,
+    gateway: Option<&ObjectKey>,
+    recent: Trace,
+    results: &[ProbeResult],
+) -> Trace {
     let compared =
         |trace: Trace| Trace { live: results.iter().map(|it| observed(facts, &trace, it.clone())).collect(), ..trace };
     let plain = traced(facts, &recent.request, gateway, Traffic::Ignored).ok();
@@ -80,9 +90,9 @@ pub fn with_results(facts: &Facts<'_>, gateway: Option<&ObjectKey>, recent: Trac
 }
 
 /// The result of a request in terms of our objects, compared with the prediction `foretold`.
-fn observed(facts: &Facts<'_>, foretold: &Trace, said: ProxyResult) -> Observed {
+fn observed(facts: &Facts<'_>, foretold: &Trace, said: ProbeResult) -> Observed {
     let problem = result::problem(foretold, &said).map(|(cause, _)| cause);
-    let ProxyResult { proxy, answer, chain, log } = said;
+    let ProbeResult { proxy, answer, chain, log } = said;
     let mut observed = Observed { proxy, problem, chain, ..Observed::default() };
     match log {
         Some(Ok(entry)) => observed.log = Some(logged(facts, foretold, &entry, answer.response())),

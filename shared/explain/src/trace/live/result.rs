@@ -12,7 +12,7 @@ const GRPC_SERVER_ERRORS: [u32; 5] = [2, 4, 13, 14, 15];
 
 /// The result of one probe at one proxy.
 #[derive(Clone, Debug, PartialEq)]
-pub struct ProxyResult {
+pub struct ProbeResult {
     /// The proxy.
     pub proxy: String,
     /// What came back.
@@ -21,6 +21,23 @@ pub struct ProxyResult {
     pub chain: Option<ServedChain>,
     /// Its access log entry, or why that is unavailable; `None` if the proxy got no HTTP request.
     pub log: Option<Result<Entry, String>>,
+}
+
+/// The result of one plain HTTP request at one proxy.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ProxyResult {
+    /// The proxy.
+    pub proxy: String,
+    /// Its response, or why there is none.
+    pub answer: Result<Response, String>,
+    /// Its access log entry, or why that is unavailable.
+    pub log: Result<Entry, String>,
+}
+
+impl From<ProxyResult> for ProbeResult {
+    fn from(ProxyResult { proxy, answer, log }: ProxyResult) -> Self {
+        Self { proxy, answer: answer.map_or_else(Reply::Failed, Reply::Response), chain: None, log: Some(log) }
+    }
 }
 
 /// What came back from a probe. Each text describes what happened.
@@ -62,7 +79,7 @@ pub(super) const fn grpc_status_for(status: u32) -> u32 {
 }
 
 /// The cause and the fix of a failure that neither the prediction nor the HTTP status of `result` shows.
-pub(super) fn problem(trace: &Trace, result: &ProxyResult) -> Option<(String, &'static str)> {
+pub(super) fn problem(trace: &Trace, result: &ProbeResult) -> Option<(String, &'static str)> {
     let rejected = result.chain.as_ref().filter(|chain| chain.verdict == Verdict::No).map(|chain| {
         let fix = "put a valid certificate for this name in `tls.crt`, followed by its intermediate certificates";
         (format!("clients reject the certificate: {} ({})", chain.reason, CHAIN_INCOMPLETE.code()), fix)

@@ -70,12 +70,16 @@ pub(in crate::explain::traffic) fn symptom(
     let (subject, backend) = (facts.subject(route.kind.kind(), &route.key), destination.backend(facts, &[]));
     let object = backend.as_ref().map_or_else(|| subject.clone(), |it| it.object.clone());
     let at = list(destination.settings.iter().flat_map(|it| addresses(it)), "or");
-    let is_down = replies == 0 && errors > 0 && is_share(errors, attempts, NEARLY_ALL);
+    // The backend's kernel limits its ICMP errors, so a closed port may report only a few datagrams.
+    let has_one_endpoint = destination.settings.iter().map(|it| it.endpoints.len()).sum::<usize>() == 1;
+    let is_down = replies == 0
+        && errors > 0
+        && (is_share(errors, attempts, NEARLY_ALL) || (has_one_endpoint && errors >= RUN as u64));
     let warning = |finding: Finding| Finding { severity: Severity::Warning, ..finding };
     let finding = if is_down && !is_recent {
         let cause = format!("no datagram has got a reply since an outage: the last {errors} failed");
         NOT_RECOVERED.found(subject, cause).fix("send a datagram; the warning ends when one gets a reply")
-    } else if is_recent && errors > 0 && is_share(errors, attempts, NOTABLE) {
+    } else if is_recent && (is_down || (errors > 0 && is_share(errors, attempts, NOTABLE))) {
         let cause = format!(
             "the UDP port of {object} is closed or unreachable at {at}; {errors} of {attempts} recent datagrams failed"
         );

@@ -99,7 +99,7 @@ pub(super) fn finding(facts: &Facts<'_>, listeners: &[Listener<'_>], cause: Caus
         Cause::ConnectionLimit => at("spec.connection.connectionLimit", format!("{name} is at its connection limit"))
             .fix("this may be intended; find out which clients keep so many connections open"),
         _ => own("", format!("connections to {name} end before their first request"))
-            .fix("run `kubectl gateway trace --live` with a client's URL"),
+            .fix("run `kubectl gateway trace URL --live` with a client's URL"),
     })
 }
 
