@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use gateway_shared::explain::facts::requests::{ListenerId, RecentRequests, RequestScope, RuleId};
+use gateway_shared::explain::facts::requests::{ListenerId, RecentRequests, RequestScope, RuleId, RuleRequests};
 use gateway_shared::explain::traffic::cause::Cause;
 use gateway_shared::gatewayapi::decision::RouteFragment;
 use gateway_shared::gatewayapi::engine::assembly::RouteId;
@@ -297,7 +297,8 @@ impl RequestLog {
             let mut read = |(name, counted): (&Arc<str>, &mut Counted)| {
                 if counted.follow(current, sampling) {
                     let id = RuleId { ir_key: Arc::clone(ir_key), rule: Arc::clone(name) };
-                    found.insert(id, counted.tally.read(sampling, now));
+                    let restarted = (counted.since > 0).then(|| now.saturating_sub(counted.since));
+                    found.insert(id, RuleRequests { restarted, ..counted.tally.read(sampling, now) });
                 }
             };
             listeners.iter_mut().for_each(&mut read);

@@ -282,6 +282,7 @@ impl Tally {
             retried: estimate(&self.retried, success),
             endpoints: endpoints.collect(),
             outage: None,
+            restarted: None,
         }
     }
 }

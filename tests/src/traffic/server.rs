@@ -128,7 +128,15 @@ impl Server {
     pub async fn restart(&mut self, behavior: Behavior) {
         self.task.abort();
         let _ = (&mut self.task).await;
-        self.task = listen(self.port, behavior).await.expect("its own port can be bound");
+        // The connections of the old server may hold the port for another moment.
+        let mut task = listen(self.port, behavior.clone()).await;
+        for _ in 0..100 {
+            if task.is_err() {
+                tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+                task = listen(self.port, behavior.clone()).await;
+            }
+        }
+        self.task = task.expect("its own port can be bound");
     }
 }
 

@@ -84,8 +84,8 @@ async fn a_policy_and_its_secret_are_in_effect_when_wait_succeeds() {
     let text = serving.write_and_wait("policy.yaml", &protect("chekout"), Exit::Problem).await;
     assert!(text.contains("there is no HTTPRoute shop/chekout"), "{text}");
     assert_eq!(serving.status_with("none").await, 200);
-    for command in ["status", "explain"] {
-        let text = serving.exits(Exit::Undetermined, &format!("{command} securitypolicy/chekout")).await;
+    for (command, exit) in [("status", Exit::Fine), ("explain", Exit::Undetermined)] {
+        let text = serving.exits(exit, &format!("{command} securitypolicy/chekout")).await;
         assert!(text.contains("there is no HTTPRoute"), "{text}");
     }
 }

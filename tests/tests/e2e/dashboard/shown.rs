@@ -150,5 +150,5 @@ async fn everybody_can_use_the_pages() {
     // What is wrong is said where it was typed.
     browser.follow(&ask("gopher://x"));
     let wrong = browser.value("document.querySelector('[role=alert]').innerText");
-    assert!(wrong.as_str().is_some_and(|wrong| wrong.contains("use http or https")), "{wrong}");
+    assert!(wrong.as_str().is_some_and(|wrong| wrong.contains("use http, https")), "{wrong}");
 }

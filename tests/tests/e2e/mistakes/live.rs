@@ -83,7 +83,12 @@ impl<'a> Running<'a> {
             self.send(&case, if case.is_of_traffic() { REQUESTS } else { 0 });
             match explain(&case, &agent, "")? {
                 (Exit::Fine, report) if worst(&report).is_none() => answer::all_are_well(&answer::states(&agent, "")?),
-                (exit, report) => Err(format!("explain ends with {exit:?}: {:#?}", worst(&report))),
+                (exit, report) => {
+                    // Only successes end a warning about the requests that failed before the fix.
+                    let is_of_traffic = worst(&report).is_some_and(|(_, it)| it.code.starts_with("EGX-5"));
+                    self.send(&case, if exit == Exit::Fine && is_of_traffic { REQUESTS } else { 0 });
+                    Err(format!("explain ends with {exit:?}: {:#?}", worst(&report)))
+                }
             }
         })
         .and_then(|()| if case.is_of_traffic() { self.commands_agree(&case, &agent, Exit::Fine) } else { Ok(()) })

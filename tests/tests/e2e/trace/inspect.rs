@@ -109,7 +109,8 @@ async fn proxies_tell_what_they_have_count_and_log() {
         let clusters = items(list, "items").filter(|it| it["type"] == "cluster");
         clusters.map(|it| (it["name"].to_string(), it["version"].to_string())).collect()
     };
-    let served = clusters(&document(&host, "snapshot edge -n n").await);
+    let mut served = clusters(&document(&host, "snapshot edge -n n").await);
+    assert!(served.remove("\"gateway_agent_log\"").is_some(), "only the agent adds the request log's cluster");
     let files = clusters(&document(&host, &format!("snapshot -f {}", host.objects().display())).await);
     assert_eq!(served, files);
     assert_eq!(served.len(), 3);

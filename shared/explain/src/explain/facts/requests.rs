@@ -129,6 +129,8 @@ pub struct RuleRequests {
     pub endpoints: Vec<EndpointAttempts>,
     /// The most frequent failure of an outage, if no request has succeeded since, and none is recent.
     pub outage: Option<Responses>,
+    /// When a change of the configuration last restarted the count.
+    pub restarted: Option<u64>,
 }
 
 /// Consecutive requests with the same result.
@@ -325,6 +327,7 @@ impl RuleRequests {
             retried,
             endpoints,
             outage,
+            restarted,
         } = other;
         let latest = |failures: &[u64]| failures.first().copied().unwrap_or(u64::MAX);
         // The agent with the earlier failure doesn't know how many of its successes came after the later one.
@@ -340,6 +343,7 @@ impl RuleRequests {
         self.failures_since_success += failures_since_success;
         self.failed_below_400 += failed_below_400;
         self.retried += retried;
+        self.restarted = self.restarted.max(restarted);
         self.clients.0 |= clients.0;
         self.sampling = self.sampling.max(sampling);
         self.last_success = self.last_success.into_iter().chain(last_success).min();

@@ -96,7 +96,7 @@ fn of_rule(facts: &Facts<'_>, id: &RuleId, route: &RouteId, requests: &RuleReque
     found.extend(
         endpoints::finding(&whole, requests, &admins).map(|(it, backend)| warning(it, backend.map(|it| it.object))),
     );
-    found.extend(scripts::finding(&whole, ir_key, requests.total(), &admins).map(|it| warning(it, None)));
+    found.extend(scripts::finding(&whole, ir_key, requests, &admins).map(|it| warning(it, None)));
 
     let health = requests.health();
     let judged = |it: &RuleRequests| it.answered() + it.failed();

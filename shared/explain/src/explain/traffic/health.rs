@@ -50,7 +50,9 @@ impl RuleRequests {
         // A sample may have missed the successes among a few failures.
         let is_sure = self.sampling <= 1 || failed >= self.scaled(2 * RUN as u64);
         let is_nearly_all = is_share(failed, failed + answered, NEARLY_ALL) && self.successes_in_a_row == 0;
-        if failed == 0 || is_turn(self.successes_in_a_row, answered, failed) {
+        // Nor does it show the rate of a rare failure.
+        let is_rare = self.sampling > 1 && failed < RUN as u64;
+        if failed == 0 || is_rare || is_turn(self.successes_in_a_row, answered, failed) {
             Health::Fine
         } else if (is_nearly_all && is_sure) || (has_begun && run >= self.scaled(OUTAGE_RUN).min(answered) && is_sure) {
             Health::Failing
@@ -147,6 +149,7 @@ mod tests {
     #[test]
     fn a_few_failures_are_no_outage_while_successes_are_sampled() {
         let sampled = |history: &str| RuleRequests { sampling: 10, ..requests(history) }.health();
+        assert_eq!(sampled("x"), Health::Fine);
         assert_eq!([sampled("xxxxxx"), sampled(&"x".repeat(100))], [Health::Degraded, Health::Failing]);
     }
 

@@ -8,7 +8,7 @@ use gateway_ir::route::http::HttpRoute;
 use super::rule::Rule;
 use crate::explain::facts::counters::ScriptError;
 use crate::explain::facts::evidence::AdminFacts;
-use crate::explain::facts::requests::WINDOW_SECONDS;
+use crate::explain::facts::requests::{RuleRequests, WINDOW_SECONDS};
 use crate::explain::findings::SCRIPT_FAILS;
 use crate::explain::report::Finding;
 
@@ -16,7 +16,9 @@ use crate::explain::report::Finding;
 const OWN_MESSAGES: [&str; 3] = ["attempt to ", "bad argument ", "stack overflow"];
 
 /// How long Envoy may take to apply a change.
-const APPLIED_MILLISECONDS: u64 = 3_000;
+const APPLIED_MILLISECONDS: u64 = 4_000;
+/// How much later than the requests the ages of errors may be taken.
+const QUERY_MILLISECONDS: u64 = 1_000;
 
 fn scripts(route: &HttpRoute) -> impl Iterator<Item = &str> {
     route.envoy_extensions.iter().flat_map(|it| &it.luas).filter_map(|lua| lua.code.as_deref())
@@ -31,8 +33,13 @@ fn is_over(ages: &[u64], changed: Option<u64>, requests: u64) -> bool {
         || changed.is_some_and(|it| latest + APPLIED_MILLISECONDS > it && since(it) * 2 < requests)
 }
 
-/// The finding for `rule`, which has this many recent `requests`, if a script on its port fails.
-pub(super) fn finding(rule: &Rule<'_>, ir_key: &str, requests: u64, admins: &[&AdminFacts]) -> Option<Finding> {
+/// The finding for `rule`, which has these recent `requests`, if a script on its port fails.
+pub(super) fn finding(
+    rule: &Rule<'_>,
+    ir_key: &str,
+    requests: &RuleRequests,
+    admins: &[&AdminFacts],
+) -> Option<Finding> {
     scripts(rule.ir).next()?;
     let listeners = &rule.facts.outcome.translation.xds.get(ir_key)?.http;
     let core = &listeners.iter().find(|it| *it.core.name == *rule.listener.ir_name)?.core;
@@ -43,13 +50,8 @@ pub(super) fn finding(rule: &Rule<'_>, ir_key: &str, requests: u64, admins: &[&A
     let setting = rule.setting(EnvoyExtensionPolicy, "spec.lua").filter(|_| errors > 0)?;
     // The counters have no times, and the log has.
     let latest = admins.iter().find_map(|admin| admin.counters.script_error.as_ref());
-    let changes = rule.facts.live.into_iter().flat_map(|live| &live.changes);
-    let is_script = |kind: &str, key: String| {
-        (kind == "ConfigMap" && key.starts_with(&format!("{}/", setting.object.namespace)))
-            || (kind == setting.object.kind && key == setting.object.key())
-    };
-    let changed = changes.filter(|it| is_script(it.kind.kind(), it.key.to_string())).map(|it| it.age).min();
-    if latest.is_some_and(|error| is_over(&error.ages, changed, requests)) {
+    let changed = requests.restarted.map(|age| age + QUERY_MILLISECONDS);
+    if latest.is_some_and(|error| is_over(&error.ages, changed, requests.total())) {
         return None;
     }
 
