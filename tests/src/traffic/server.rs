@@ -132,7 +132,7 @@ impl Server {
         let mut task = listen(self.port, behavior.clone()).await;
         for _ in 0..100 {
             if task.is_err() {
-                tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+                tokio::time::sleep(Duration::from_millis(50)).await;
                 task = listen(self.port, behavior.clone()).await;
             }
         }

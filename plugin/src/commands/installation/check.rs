@@ -43,7 +43,7 @@ pub fn run(asked: &Asked, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     if is_running && !matches!(Live::new(agent)?.way(), AgentLocation::Cluster { .. }) {
         let (version, proxies) = of_agent(agent);
         let mut checks = outside_of_clusters(&version, &proxies);
-        checks.extend(version.is_ok().then(|| objects(agent)).unwrap_or_default());
+        checks.extend(if version.is_ok() { objects(agent) } else { Default::default() });
         return tell(&checks, &checks::Differences::default(), *output, printer);
     }
     let settings = Settings { namespace: agent.control_plane_namespace.clone(), ..Settings::default() };
@@ -78,7 +78,7 @@ pub fn run(asked: &Asked, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     }
     let mut checks = if is_running { prepared.health() } else { prepared.checks() };
     let responds = prepared.facts.running.as_ref().is_some_and(|running| running.agent.is_ok());
-    checks.extend(responds.then(|| objects(agent)).unwrap_or_default());
+    checks.extend(if responds { objects(agent) } else { Default::default() });
     tell(&checks, &prepared.facts.differences, *output, printer)
 }
 
