@@ -73,6 +73,8 @@ struct Counted {
     compared: u64,
     /// Requests that began earlier were served by another configuration.
     since: u64,
+    /// When the translation that last restarted the count was published, at the latest.
+    restarted: Option<u64>,
     tally: Tally,
 }
 
@@ -102,7 +104,7 @@ impl Current<'_> {
 
 impl Counted {
     fn new(basis: Basis, now: u64) -> Self {
-        Self { basis, compared: now, since: 0, tally: Tally::default() }
+        Self { basis, compared: now, since: 0, restarted: None, tally: Tally::default() }
     }
 
     /// Restarts the count if the configuration has changed. Returns whether its Route still exists.
@@ -124,6 +126,7 @@ impl Counted {
         };
         if has_changed {
             self.tally.restart(sampling, current.now);
+            self.restarted = Some(current.changed);
             // A later, unrelated translation may have followed the change.
             self.since = current.changed.min(self.compared + 1000);
         }
@@ -297,7 +300,7 @@ impl RequestLog {
             let mut read = |(name, counted): (&Arc<str>, &mut Counted)| {
                 if counted.follow(current, sampling) {
                     let id = RuleId { ir_key: Arc::clone(ir_key), rule: Arc::clone(name) };
-                    let restarted = (counted.since > 0).then(|| now.saturating_sub(counted.since));
+                    let restarted = counted.restarted.map(|time| now.saturating_sub(time));
                     found.insert(id, RuleRequests { restarted, ..counted.tally.read(sampling, now) });
                 }
             };
