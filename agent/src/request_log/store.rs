@@ -162,10 +162,10 @@ impl Fleet {
         let event = Event { line: Line { reason: connection.downstream_reason, ..line }, cause, class, at };
         self.add_to_listener(current, ListenerId { counts_connections: true, port, chain }, &event);
         let route = RuleId::route(chain).filter(|route| !route.kind.is_http());
-        let is_denied = Cause::at_route(connection) == Some(Cause::Denied);
-        if let Some(route) = route.filter(|_| cause.is_none() || is_denied) {
+        let at_route = Cause::at_route(connection);
+        if let Some(route) = route.filter(|_| cause.is_none() || at_route == Some(Cause::Denied)) {
             let line = Line { cluster, endpoint, reason: connection.upstream_reason, ..line };
-            let event = Event { line, cause: Cause::at_route(connection), class, at };
+            let event = Event { line, cause: at_route, class, at };
             self.add_to_rule(current, &RuleId::of_route(route.kind.kind(), &route.key), &event);
         }
     }

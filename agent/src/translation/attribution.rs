@@ -208,7 +208,7 @@ fn accused(before: &VecDeque<Before>, ledger: &Ledger, outcome: &Outcome, refuse
     }
     let Some((taken, new)) = taken.zip(before.get(first)) else { return Vec::new() };
     let (old, new) = (&taken.resources, &new.resources);
-    let policies = old.raw_objects().changed(new.raw_objects()).map(|id| (id.kind.row(), &id.key));
+    let policies = old.changed_policies(new);
     let changed = old.changed_objects(new).chain(policies).filter(|(kind, _)| !kind.has(Capability::NeverQuarantined));
     let behind = behind(&facts, &refused.ir_key);
     let of_the_fleet = |(kind, key): &(ObjectKind, &ObjectKey)| {

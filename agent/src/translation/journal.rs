@@ -74,7 +74,7 @@ impl Journal {
                 translated: milliseconds(translated),
                 translation: pages.translation,
             };
-            for (object, key) in old.changed_objects(new) {
+            for (object, key) in old.changed_objects(new).chain(old.changed_policies(new)) {
                 if let Some(kind) = Kind::of(object) {
                     let generation = |of: &Resources| Some(of.metadata(kind.kind(), key)?.generation);
                     pages.note(kind, key, generation(old), generation(new), change);

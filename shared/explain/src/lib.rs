@@ -18,6 +18,7 @@ macro_rules! output_struct {
 
 pub mod assumed;
 pub mod explain;
+mod grpc_status;
 pub mod inspect;
 pub mod pipeline;
 pub mod preview;

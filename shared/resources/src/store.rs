@@ -175,6 +175,11 @@ macro_rules! store {
 gateway_api::with_kinds!(store);
 
 impl Resources {
+    /// The policies, and other objects without a table, that differ between `self` and `newer`.
+    pub fn changed_policies<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = (ObjectKind, &'a ObjectKey)> {
+        self.written.changed(&newer.written).map(|id| (id.kind.row(), &id.key))
+    }
+
     /// Removes the object with the kind and key of `object`, regardless of its content.
     pub fn remove(&mut self, object: &AnyObject) {
         self.remove_key(object.kind(), &object.key());

@@ -204,10 +204,7 @@ pub struct Response {
 impl Response {
     /// The name of its gRPC status.
     pub fn grpc_name(&self) -> Option<&'static str> {
-        const NAMES: &str = "OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEEDED NOT_FOUND ALREADY_EXISTS \
-                             PERMISSION_DENIED RESOURCE_EXHAUSTED FAILED_PRECONDITION ABORTED OUT_OF_RANGE UNIMPLEMENTED \
-                             INTERNAL UNAVAILABLE DATA_LOSS UNAUTHENTICATED";
-        Some(NAMES.split(' ').nth(usize::try_from(self.grpc_status?).ok()?).unwrap_or("UNKNOWN"))
+        Some(crate::grpc_status::name(self.grpc_status?).unwrap_or("UNKNOWN"))
     }
 }
 

@@ -82,9 +82,33 @@ spec: {{parentRefs: [{{name: edge, sectionName: udp}}], rules: [{{backendRefs: [
         }
         let said = scene.say("check", "").await?;
         ensure!(said.out.contains(&format!("-n {NAMESPACE}")), "check shows none of them: {}", said.out);
+
+        // The agent sends these through a port-forward to a proxy.
+        scene.expect(0, "trace http://proxied.example.com:82/api/cart --live --haproxy-protocol", "200").await?;
+        scene.expect(1, "trace https://mtls.example.com/api/cart --live --insecure", "client certificate").await?;
+
+        for (route, port) in [("rewritten", 80), ("proxied", 82)] {
+            send_to_route(scene.address.ip(), route, port).await;
+            scene.expect(0, &format!("explain httproute/{route} --fix=apply --yes"), "").await?;
+            let recovered = async || {
+                ensure!(send_to_route(scene.address.ip(), route, port).await == REQUESTS, "requests still fail");
+                scene.expect(0, &format!("explain httproute/{route} --fail-on warning"), "").await
+            };
+            eventually(route, PATIENCE / 2, recovered).await?;
+        }
         Ok(())
     })
     .await
+}
+
+/// Sends requests to one HTTPRoute, and returns how many succeeded.
+async fn send_to_route(gateway: IpAddr, route: &str, port: u16) -> usize {
+    let mut succeeded = 0;
+    for _ in 0..REQUESTS {
+        let response = get(&format!("{route}.example.com/api/cart")).at(SocketAddr::new(gateway, port)).await;
+        succeeded += usize::from(response.is_ok_and(|it| it.status == 200));
+    }
+    succeeded
 }
 
 /// Sends the traffic of each case, and checks what the client gets.

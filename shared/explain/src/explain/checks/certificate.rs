@@ -1,7 +1,6 @@
 //! Certificates that aren't valid for the hostnames that they are presented for.
 
 use gateway_api::gateway_api::gateway::listener::ProtocolType;
-use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_translate::decision::ParentDecision;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
@@ -18,13 +17,10 @@ pub(super) fn decrypts(listener: &ListenerContext) -> bool {
 
 /// The names of the listener's certificates; `None` if it presents none, or one can't be read.
 fn names(facts: &Facts<'_>, listener: &ListenerContext) -> Option<Vec<String>> {
-    let tls = listener.listener.tls.as_ref().filter(|_| listener.ready && decrypts(listener))?;
-    let each = tls.certificate_refs.iter().map(|reference| {
-        let key =
-            ObjectKey::new(reference.namespace.as_deref().unwrap_or(&listener.parent.key.namespace), &reference.name);
-        let pem = facts.outcome.resources.secrets().get(&key)?.value("tls.crt")?;
-        in_pem(pem).into_iter().next().map(|leaf| leaf.names)
-    });
+    if !listener.ready || !decrypts(listener) {
+        return None;
+    }
+    let each = facts.certificates_of(listener).map(|(_, pem)| in_pem(pem?).into_iter().next().map(|leaf| leaf.names));
     Some(each.collect::<Option<Vec<_>>>()?.concat()).filter(|names| !names.is_empty())
 }
 

@@ -3,6 +3,17 @@
 
 use std::collections::BTreeMap;
 
+use envoy_types::pb::envoy::config::cluster::v3::Cluster;
+use gateway_xds::table::{ResourceType, Table};
+use prost::Message as _;
+
+/// The name that Envoy's statistics have for the cluster `name`.
+pub(crate) fn stat_name(table: &Table, name: &str) -> String {
+    let cluster = table.of(ResourceType::Cluster).get(name).and_then(|it| Cluster::decode(it.body.as_ref()).ok());
+    let other = cluster.map(|cluster| cluster.alt_stat_name).filter(|name| !name.is_empty());
+    other.as_deref().unwrap_or(name).replace(':', "_")
+}
+
 /// The counters of one Envoy.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counters {

@@ -26,6 +26,7 @@ use gateway_api::kubernetes::metadata::{Object, ObjectKey, ObjectMeta, manifest}
 use gateway_api::raw_object::{RawObject, of_extension_key};
 use gateway_documents::similar::similar;
 use gateway_translate::decision::RouteKind;
+use gateway_translate::fleets::fleet::ListenerContext;
 use gateway_xds::table::Table;
 use index::Index;
 use mentions::{AllMentions, Mentions};
@@ -179,6 +180,20 @@ impl<'a> Facts<'a> {
     pub(crate) fn route_manifest(&self, kind: RouteKind, key: &ObjectKey) -> Value {
         let route = self.outcome.resources.get(kind.kind(), key);
         route.and_then(|route| route.manifest().ok()).unwrap_or(Value::Null)
+    }
+
+    /// The Secrets that `listener` names, each with its certificate chain if that can be read.
+    pub(crate) fn certificates_of(
+        &self,
+        listener: &ListenerContext,
+    ) -> impl Iterator<Item = (ObjectKey, Option<&'a [u8]>)> {
+        let secrets = self.outcome.resources.secrets();
+        listener.listener.tls.iter().flat_map(|tls| &tls.certificate_refs).map(move |reference| {
+            let namespace = reference.namespace.as_deref().unwrap_or(&listener.parent.key.namespace);
+            let key = ObjectKey::new(namespace, &reference.name);
+            let chain = secrets.get(&key).and_then(|secret| secret.value("tls.crt"));
+            (key, chain)
+        })
     }
 
     /// The live state of one fleet.

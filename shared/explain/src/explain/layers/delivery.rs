@@ -59,10 +59,11 @@ pub(in crate::explain) fn layer(facts: &Facts<'_>, subject: &Subject, provenance
             let held = late.iter().flat_map(|proxy| &proxy.deliveries).find_map(|row| held(row, pieces));
             waiting.push(held.unwrap_or_else(|| {
                 let (latest, all) = (connected.len() - late.len(), words::proxies(connected.len()));
-                format!(
-                    "only {latest} of {all} {} the latest version so far",
-                    if connected.len() == 1 { "has" } else { "have" }
-                )
+                match latest {
+                    0 => "no proxy has the latest version yet".to_owned(),
+                    1 => format!("only 1 of {all} has the latest version so far"),
+                    _ => format!("only {latest} of {all} have the latest version so far"),
+                }
             }));
         }
         waiting.extend(unpublished(facts, ir_key));

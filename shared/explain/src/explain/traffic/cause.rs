@@ -4,6 +4,8 @@
 use gateway_xds::request_log::{ConnectionLine, Line};
 use serde::{Deserialize, Serialize};
 
+use crate::grpc_status;
+
 /// Why a request or a connection didn't succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Cause {
@@ -109,6 +111,12 @@ pub enum Cause {
     NoReply,
     /// The backend of a passthrough route sent less than a full TLS handshake takes.
     ShortReply,
+    /// The backend responded to a WebSocket handshake with 2xx instead of 101.
+    NotUpgraded,
+    /// The rule doesn't allow the upgrade that the client asked for.
+    UpgradeRefused,
+    /// A short idle timeout ended a connection to a TCP or TLS route.
+    IdleConnection,
     /// A cause that only a newer agent replica knows.
     #[serde(other)]
     Unknown,
@@ -143,6 +151,8 @@ const BY_DETAILS: &[(&str, Cause)] = &[
     ("max_duration_timeout", Cause::StreamDuration),
     ("request_overall_timeout", Cause::SlowClient),
     ("request_header_timeout", Cause::SlowClient),
+    ("header_list_size_too_large", Cause::RequestHeaders),
+    ("upgrade_failed", Cause::UpgradeRefused),
     ("request_payload_too_large", Cause::RequestBody),
     ("response_payload_too_large", Cause::Response),
     ("fault_filter_abort", Cause::Fault),
@@ -190,11 +200,14 @@ const BY_TLS_ERROR: &[(&str, Cause)] = &[
     ("NO_APPLICATION_PROTOCOL", Cause::TlsParameters),
 ];
 
+/// The response code details of a backend's response to a WebSocket handshake, unless that is 101.
+const NOT_UPGRADED: &str = "websocket_handshake_unsuccessful";
+
 /// How long a client has to wait before its disconnection is blamed on the backend.
 const PATIENT_MILLISECONDS: u64 = 900;
 
-/// The gRPC statuses that blame the server: UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE and DATA_LOSS.
-const GRPC_SERVER_ERRORS: [u8; 5] = [2, 4, 13, 14, 15];
+/// An idle timeout that ends a connection later than this has most likely ended one that its client abandoned.
+const ABANDONED_MILLISECONDS: u64 = 60_000;
 
 /// A TLS server's part of a full handshake is usually longer, and a plain server's error page shorter.
 const SHORT_REPLY_BYTES: u64 = 1024;
@@ -210,7 +223,11 @@ fn flagged(has_flag: impl Fn(&str) -> bool) -> Option<Cause> {
 impl Cause {
     /// The cause of a request's outcome; `None` if it succeeded.
     pub fn of(line: &Line<'_>) -> Option<Self> {
-        let cause = if line.details == "via_upstream" { Self::of_backend(line) } else { Self::of_envoy(line) };
+        let cause = if matches!(line.details, "via_upstream" | NOT_UPGRADED) {
+            Self::of_backend(line)
+        } else {
+            Self::of_envoy(line)
+        };
         match cause {
             _ if !line.is_preflight => cause,
             None if line.allows_origin && line.status < 300 => Some(Self::Preflight),
@@ -226,8 +243,9 @@ impl Cause {
             (400, _) => Some(Self::BadRequest),
             (401.., _) => Some(Self::ClientError),
             (301..=303 | 307 | 308, _) => Some(Self::Redirect),
-            (_, Some(status)) if GRPC_SERVER_ERRORS.contains(&status) => Some(Self::GrpcError),
+            (_, Some(status)) if grpc_status::is_server_error(status.into()) => Some(Self::GrpcError),
             (_, Some(1..)) => Some(Self::ClientError),
+            (200..=300, _) if line.details == NOT_UPGRADED => Some(Self::NotUpgraded),
             _ => None,
         }
     }
@@ -238,7 +256,7 @@ impl Cause {
             None | Some(0) => line.status,
             Some(16) => 401,
             Some(7) => 403,
-            Some(status) if GRPC_SERVER_ERRORS.contains(&status) => 500,
+            Some(status) if grpc_status::is_server_error(status.into()) => 500,
             Some(_) => 400,
         };
         match (line.details, status) {
@@ -253,7 +271,12 @@ impl Cause {
         if line.reason.contains("TLS_error") || line.details.contains("TLS_error") {
             return Some(Self::Tls);
         }
-        let is_cancelled = line.has_flag("DC") || line.has_flag("DR") || line.details.starts_with("downstream_");
+        // Envoy also sets `DR` when its own codec resets a stream.
+        let is_reset_by_envoy = ["http2.", "http3."].iter().any(|it| line.details.starts_with(it))
+            && !line.details.contains("remote_")
+            && line.route.is_empty();
+        let is_cancelled = !is_reset_by_envoy
+            && (line.has_flag("DC") || line.has_flag("DR") || line.details.starts_with("downstream_"));
         let is_forwarded = !line.endpoint.is_empty();
         let found = containing(BY_DETAILS, line.details).or_else(|| flagged(|flag| line.has_flag(flag)));
         Some(match (found, status) {
@@ -261,6 +284,8 @@ impl Cause {
             (Some(Self::Reset), 101) if line.has_flag("UC") && line.sent != Some(0) => return None,
             (Some(Self::Reset), 101) if line.has_flag("UC") => Self::NoReply,
             (Some(Self::Reset), _) if line.details.contains("too_large") => Self::Response,
+            (Some(Self::RequestHeaders), _) if is_forwarded => Self::Response,
+            (None, 0) if line.details.contains("too_many_headers") => Self::RequestHeaders,
             // Envoy responds with 408 while the request is incomplete.
             (Some(Self::IdleTimeout | Self::StreamDuration), 408) if !is_forwarded => Self::SlowClient,
             (Some(cause), _) => cause,
@@ -315,6 +340,9 @@ impl Cause {
             (0, None) if line.received > 0 || line.milliseconds >= PATIENT_MILLISECONDS => Some(Self::NoReply),
             (0, None) => Some(Self::Silent),
             (..SHORT_REPLY_BYTES, _) if is_passthrough => Some(Self::ShortReply),
+            _ if line.close_reason.contains("idle_timeout") && line.milliseconds < ABANDONED_MILLISECONDS => {
+                Some(Self::IdleConnection)
+            }
             _ => None,
         }
     }
@@ -341,7 +369,13 @@ impl Cause {
             | Self::RateLimitService
             | Self::Fault
             | Self::Envoy => Effect::Failure,
-            Self::BadRequest | Self::ClientError | Self::Redirect | Self::Replaced | Self::ShortReply => Effect::Answer,
+            Self::BadRequest
+            | Self::ClientError
+            | Self::Redirect
+            | Self::Replaced
+            | Self::ShortReply
+            | Self::NotUpgraded
+            | Self::IdleConnection => Effect::Answer,
             Self::Preflight | Self::Silent => Effect::Neutral,
             Self::ClientGaveUp
             | Self::RequestBody
@@ -368,6 +402,7 @@ impl Cause {
             | Self::NoRequest
             | Self::ConnectionLimit
             | Self::NoReply
+            | Self::UpgradeRefused
             | Self::Unknown => Effect::Refusal,
         }
     }
@@ -400,6 +435,8 @@ mod tests {
             ("200 DR 9 r c e http2.remote_reset -", None),
             ("200 UC 9 r c e upstream_reset_after_response_started{connection_termination} -", Some(Cause::Reset)),
             ("0 DR 5 r c e http2.remote_reset -", Some(Cause::Cancelled)),
+            ("0 DR 5 - - - http2.header_list_size_too_large -", Some(Cause::RequestHeaders)),
+            ("0 DR 5 - - - http2.invalid.header.field -", Some(Cause::Malformed)),
             ("0 DR 2000 r c e http2.remote_reset -", Some(Cause::ClientGaveUp)),
             ("200 XYZ 1 r c e a_future_filter -", Some(Cause::Envoy)),
             ("418 - 1 r c - a_future_filter -", Some(Cause::Rejected)),

@@ -140,6 +140,13 @@ fn is_reported(requests: &RuleRequests, responses: &Responses, rank: usize) -> b
     let is_main = requests.serves_none() && (rank == 0 || responses.count >= requests.scaled(RUN as u64));
     match responses.cause() {
         cause if cause.is_failure() => requests.health() != Health::Fine || (is_main && rank == 0),
+        // Other requests to the same rule succeed without an upgrade.
+        cause @ (Cause::NotUpgraded | Cause::UpgradeRefused) => {
+            is_main
+                || (of(cause) >= requests.scaled(RUN as u64)
+                    && is_share(of(cause), requests.total(), NOTABLE)
+                    && !requests.has_recovered())
+        }
         // Only browsers send these, so other clients' successes don't count.
         Cause::PreflightRefused => {
             let (refused, allowed) = (of(Cause::PreflightRefused), of(Cause::Preflight));
@@ -251,7 +258,7 @@ fn by_cause(
         Cause::ClientGaveUp => limits::client_gave_up(rule),
         Cause::Overflow => limits::overflow(rule),
         Cause::RequestBody | Cause::Response => limits::too_large(rule, cause, outcome),
-        Cause::RequestHeaders if outcome.details.contains("headers") => {
+        Cause::RequestHeaders if outcome.details.contains("header") => {
             let gateways = rule.facts.outcome.translation.fleets.values().flat_map(|fleet| &fleet.gateways);
             let listeners =
                 gateways.filter_map(|gateway| Some((&**gateway, gateway.listener(&rule.listener.ir_name)?)));
@@ -291,7 +298,8 @@ fn with_requests(finding: Finding, rule: &Rule<'_>, requests: &RuleRequests, res
     if matches!(responses.cause(), Cause::Denied | Cause::RateLimited) && responses.clients.count() > 0 {
         let (denied, served) = (responses.clients.count(), requests.clients.without(responses.clients).count());
         let addresses = if denied == 1 { "1 address".to_owned() } else { format!("at least {denied} addresses") };
-        finding = finding.fact("clients", format!("{addresses}; other addresses that are served: {served}"));
+        let others = if served == 0 { "no other is served" } else { "others are served" };
+        finding = finding.fact("clients", format!("{addresses}, and {others}"));
     }
     history::with_last_change(stages::with_evidence(finding, responses), rule.facts, responses, || rule.objects())
 }

@@ -12,6 +12,7 @@ use crate::explain::fix::Fix;
 use crate::explain::report::Finding;
 use crate::explain::words::list;
 
+const RECEIVED_TIMEOUT: &str = "spec.timeout.http.requestReceivedTimeout";
 const DETECTION: &str = "spec.clientIPDetection";
 const DETECT: &str = "if a load balancer is in front of the Gateway, set `spec.clientIPDetection.xForwardedFor.numTrustedHops` \
                       in a ClientTrafficPolicy";
@@ -26,7 +27,7 @@ pub(super) fn filter(rule: &Rule<'_>, field: &str) -> Option<Setting> {
 /// What the details of a denial say, and the field of the SecurityPolicy that causes it.
 const DENIALS: &[(&str, &str, &str)] = &[
     ("Jwt_is_missing", "they have no token", "jwt.providers"),
-    ("missing_api_key", "they have no API key where `extractFrom` says", "apiKeyAuth.extractFrom"),
+    ("missing_api_key", "they have no API key in the places of `extractFrom`", "apiKeyAuth.extractFrom"),
     ("no_credential_for_basic_auth", "they have no user and password", "basicAuth"),
     ("oauth.missing_credentials", "they have no session, and no login completes", "oidc"),
     ("issuer", "the token's issuer isn't the `issuer` of a provider", "jwt.providers"),
@@ -106,6 +107,20 @@ pub(super) fn preflight(rule: &Rule<'_>, backend: Option<&Backend<'_>>, outcome:
         .fix("allow the origin in the application, or add a CORS filter to the rule")
 }
 
+/// The finding for requests whose upgrade Envoy refuses.
+fn upgrade_refused(rule: &Rule<'_>) -> Finding {
+    if let Some(Setting { object, path, value: _ }) = rule.setting(BackendTrafficPolicy, "spec.requestBuffer") {
+        let remove = Fix::remove(&object, &path).with("or give the WebSocket path its own rule without it");
+        return NO_SUCCESS.found(object, "`requestBuffer` disables upgrades such as WebSockets").at(path).fix(remove);
+    }
+    let cause = "clients ask for an upgrade that the rule doesn't allow";
+    let fix = "add the clients' `Upgrade` type to `spec.httpUpgrade` of a BackendTrafficPolicy";
+    match rule.setting(BackendTrafficPolicy, "spec.httpUpgrade") {
+        Some(it) => NO_SUCCESS.found(it.object, cause).at(it.path).fix(fix),
+        None => NO_SUCCESS.found(rule.subject(), cause).fix(fix),
+    }
+}
+
 /// The finding for requests of any other outcome: where they stopped, and what they got.
 pub(super) fn no_success(rule: &Rule<'_>, backend: Option<&Backend<'_>>, responses: &Responses) -> Finding {
     let name = backend.map_or_else(|| "the backend".to_owned(), |it| it.object.to_string());
@@ -141,6 +156,17 @@ pub(super) fn no_success(rule: &Rule<'_>, backend: Option<&Backend<'_>>, respons
         },
         Cause::DirectResponse => found("the rule has a direct response with an error status".to_owned()),
         Cause::NoReply => found(format!("{name} closes each WebSocket before it sends anything")),
+        Cause::NotUpgraded => found(format!("{name} responds to WebSocket handshakes with {status} instead of 101"))
+            .at(rule.path("backendRefs"))
+            .fix("route the WebSocket path to a backend that accepts WebSockets"),
+        Cause::UpgradeRefused => upgrade_refused(rule),
+        Cause::SlowClient => match rule.setting(ClientTrafficPolicy, RECEIVED_TIMEOUT) {
+            Some(it) => NO_SUCCESS
+                .found(it.object.clone(), format!("clients don't send their whole request within {}", it.text()))
+                .at(it.path)
+                .fix(format!("raise `{RECEIVED_TIMEOUT}`, only if your own clients need that")),
+            None => found("clients stop sending before their request is complete".to_owned()),
+        },
         Cause::Cancelled => found("clients cancel their requests before a response".to_owned()),
         _ => found(format!("requests stop at the {} stage", stages::stop(responses).stage.label())),
     };

@@ -4,33 +4,12 @@ use super::cause::{Cause, Effect};
 use crate::explain::distribution::{Distribution, Stage, Stop};
 use crate::explain::facts::requests::{Outcome, Responses, RuleRequests};
 use crate::explain::report::Finding;
-use crate::explain::words::{age, count, list};
-
-/// The names of the gRPC statuses, by number.
-const GRPC_STATUSES: [&str; 17] = [
-    "OK",
-    "CANCELLED",
-    "UNKNOWN",
-    "INVALID_ARGUMENT",
-    "DEADLINE_EXCEEDED",
-    "NOT_FOUND",
-    "ALREADY_EXISTS",
-    "PERMISSION_DENIED",
-    "RESOURCE_EXHAUSTED",
-    "FAILED_PRECONDITION",
-    "ABORTED",
-    "OUT_OF_RANGE",
-    "UNIMPLEMENTED",
-    "INTERNAL",
-    "UNAVAILABLE",
-    "DATA_LOSS",
-    "UNAUTHENTICATED",
-];
+use crate::explain::words::{age, list};
 
 /// `503`, or `gRPC status UNAVAILABLE`.
 pub(super) fn status(outcome: &Outcome) -> String {
     match outcome.grpc_status.filter(|status| *status > 0 && outcome.status == 200) {
-        Some(number) => match GRPC_STATUSES.get(usize::from(number)) {
+        Some(number) => match crate::grpc_status::name(number.into()) {
             Some(name) => format!("gRPC status {name}"),
             None => format!("gRPC status {number}"),
         },
@@ -77,6 +56,7 @@ const fn row(cause: Cause) -> (Stage, &'static str) {
         Cause::RequestBody => (Stage::Filter, "body too large"),
         Cause::Preflight => (Stage::Filter, "CORS preflight allowed"),
         Cause::PreflightRefused => (Stage::Filter, "CORS preflight refused"),
+        Cause::UpgradeRefused => (Stage::Filter, "upgrade not allowed"),
         Cause::Jwks => (Stage::Filter, "JWKS unavailable"),
         Cause::ExtAuth => (Stage::Filter, "external authorization failed"),
         Cause::ExtProc => (Stage::Filter, "external processor failed"),
@@ -95,6 +75,8 @@ const fn row(cause: Cause) -> (Stage, &'static str) {
         Cause::ClientGaveUp | Cause::Cancelled => (Stage::Upstream, "cancelled by the client"),
         Cause::Response => (Stage::Response, "response too large"),
         Cause::Replaced => (Stage::Response, "replaced by responseOverride"),
+        Cause::NotUpgraded => (Stage::Response, "WebSocket not accepted"),
+        Cause::IdleConnection => (Stage::Response, "were closed by the idle timeout"),
         Cause::NoReply => (Stage::Response, "nothing from the backend"),
         Cause::ShortReply => (Stage::Response, "got less than 1 KiB from the backend"),
         Cause::Application | Cause::GrpcError | Cause::BadRequest | Cause::ClientError | Cause::Redirect => {
@@ -109,7 +91,8 @@ pub(super) fn stop(responses: &Responses) -> Stop {
     let (stage, words) = row(cause);
     let outcome = match (stage, cause) {
         (_, Cause::Silent) if responses.outcome.status > 0 => format!("got {}", got(responses)),
-        (Stage::Connection | Stage::ProxyHeader, _) | (_, Cause::NoRequest | Cause::ShortReply) => words.to_owned(),
+        (Stage::Connection | Stage::ProxyHeader, _)
+        | (_, Cause::NoRequest | Cause::ShortReply | Cause::IdleConnection) => words.to_owned(),
         (Stage::Handshake, _) => format!("failed the TLS handshake ({words})"),
         (_, Cause::Denied | Cause::RateLimited) if responses.clients.count() == 1 => {
             format!("got {} ({words}, all from one client address)", got(responses))
@@ -146,20 +129,23 @@ pub(super) fn share(unit: &str, requests: &RuleRequests, responses: &Responses) 
     let (number, total) = (responses.count, requests.total());
     let run = if responses.failed { requests.failures_in_a_row() } else { requests.streak.length };
     let is_run = !requests.streak.succeeded && responses.cause().effect() != Effect::Neutral && run >= number;
-    match number {
-        1 if total == 1 => format!("the only recent {unit}"),
+    let about = if requests.sampling > 1 { "about " } else { "" };
+    match (number, (number * 100 + total / 2) / total.max(1)) {
+        (1, _) if total == 1 => format!("the only recent {unit}"),
         _ if number == total => format!("all {total} recent {unit}s"),
-        2.. if is_run && number * 2 < total => {
-            format!("the last {} of {total}", count(usize::try_from(number).unwrap_or(usize::MAX), unit))
-        }
-        _ => format!("{} % of recent {unit}s ({number} of {total})", (number * 100).div_ceil(total.max(1)).min(99)),
+        (2.., _) if is_run && number * 2 < total => format!("the last {number} of {about}{total} {unit}s"),
+        (_, 0) => format!("{number} of {about}{total} recent {unit}s"),
+        (_, percent) => format!("{about}{} % of recent {unit}s ({number} of {total})", percent.min(99)),
     }
 }
 
 /// Adds when `responses` were seen, and Envoy's own words for them.
 pub(super) fn with_evidence(finding: Finding, responses: &Responses) -> Finding {
     let Responses { outcome, first, last, endpoints, .. } = responses;
-    let seen = format!("from {} ago until {} ago", age(first.max(last) / 1000), age(last / 1000));
+    let seen = match (age(first.max(last) / 1000), age(last / 1000)) {
+        (first, last) if first == last => format!("{last} ago"),
+        (first, last) => format!("from {first} ago until {last} ago"),
+    };
     let words = [&outcome.flags, &outcome.details, &outcome.reason].map(String::as_str).into_iter();
     let words = words.filter(|it| !it.is_empty()).collect::<Vec<_>>().join(" ");
     let facts = [("seen", seen), ("Envoy", words), ("sent to", list(endpoints, "and"))];

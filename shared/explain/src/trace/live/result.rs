@@ -7,9 +7,6 @@ use crate::trace::filters::{PREFLIGHT_FIX, rejected_preflight};
 use crate::trace::report::{RequirementKind, Response, ServedChain, Trace};
 use crate::trace::request::{Protocol, Request};
 
-/// The gRPC statuses that are server errors: UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE and DATA_LOSS.
-const GRPC_SERVER_ERRORS: [u32; 5] = [2, 4, 13, 14, 15];
-
 /// The result of one probe at one proxy.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProbeResult {
@@ -124,7 +121,7 @@ fn of_response(trace: &Trace, response: &Response) -> Option<(String, &'static s
     }
     if request.is_grpc() && response.status == 200 && !response.unfinished {
         let ending = match response.grpc_status {
-            Some(status) if !GRPC_SERVER_ERRORS.contains(&status) => return None,
+            Some(status) if !crate::grpc_status::is_server_error(status) => return None,
             Some(_) => format!("with {}", response.grpc_name()?),
             None => "without a grpc-status".to_owned(),
         };

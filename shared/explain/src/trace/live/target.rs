@@ -2,15 +2,13 @@
 
 use std::sync::Arc;
 
-use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_xds::table::{ResourceType, Table};
 use http::uri::{Authority, PathAndQuery};
 use http::{HeaderName, HeaderValue};
-use prost::Message as _;
 
 use super::access_log::AccessLog;
 use crate::explain::facts::Facts;
+use crate::explain::facts::counters::stat_name;
 use crate::trace::connection::{self, Closed, Handler};
 use crate::trace::entry::{self, Found};
 use crate::trace::report::RequirementKind;
@@ -72,7 +70,7 @@ pub fn target(facts: &Facts<'_>, request: &Request, gateway: Option<&ObjectKey>)
             Handler::Http(manager) => (Probe::Request, AccessLog::of(&manager)),
             Handler::Forward { terminates_tls: false, .. } if request.secure => (Probe::Handshake, unlogged()),
             Handler::Forward { clusters, .. } => {
-                let prefix = stat_prefix(table, clusters.first().map_or("", String::as_str));
+                let prefix = format!("cluster.{}", stat_name(table, clusters.first().map_or("", String::as_str)));
                 let is_udp = request.protocol == Protocol::Udp;
                 (if is_udp { Probe::Datagram(prefix) } else { Probe::Connection(prefix) }, unlogged())
             }
@@ -88,13 +86,6 @@ pub fn target(facts: &Facts<'_>, request: &Request, gateway: Option<&ObjectKey>)
         }
     };
     Ok(Target { ir_key: entry.ir_key, port, probe, log })
-}
-
-/// How the names of the statistics of the cluster `name` begin.
-fn stat_prefix(table: &Table, name: &str) -> String {
-    let cluster = table.of(ResourceType::Cluster).get(name).and_then(|it| Cluster::decode(it.body.as_ref()).ok());
-    let other = cluster.map(|cluster| cluster.alt_stat_name).filter(|name| !name.is_empty());
-    format!("cluster.{}", other.as_deref().unwrap_or(name).replace(':', "_"))
 }
 
 /// Checks that a request can be sent unchanged and that a proxy will parse it as we do, since authorization to send it

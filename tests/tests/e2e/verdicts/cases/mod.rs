@@ -6,6 +6,7 @@ mod backends;
 mod lab;
 mod listeners;
 mod policies;
+mod protocols;
 mod streams;
 
 use std::time::Instant;
@@ -29,9 +30,12 @@ const CASES: &[Case] = &[
     ("cors-preflight-meets-jwt", policies::cors_preflight_meets_jwt),
     ("dns-old-address", backends::dns_old_address),
     ("error-page-hides-500", backends::error_page_hides_500),
+    ("escaped-slash-rejected", protocols::escaped_slash_rejected),
     ("extproc-slow", policies::extproc_slow),
     ("grpc-all-unavailable", streams::grpc_all_unavailable),
     ("grpc-stream-cut", streams::grpc_stream_cut),
+    ("h2c-backend-gets-http1", protocols::h2c_backend_gets_http1),
+    ("http2-headers-too-large", protocols::http2_headers_too_large),
     ("jwt-read-from-wrong-place", policies::jwt_read_from_wrong_place),
     ("jwt-scope-misspelled", policies::jwt_scope_misspelled),
     ("keepalive-race", backends::keepalive_race),
@@ -49,10 +53,13 @@ const CASES: &[Case] = &[
     ("retries-hide-dead-endpoint", backends::retries_hide_dead_endpoint),
     ("rewrite-makes-404", backends::rewrite_makes_404),
     ("tcp-backend-dies", streams::tcp_backend_dies),
+    ("tcp-idle-timeout", protocols::tcp_idle_timeout),
     ("three-quarters-fail", backends::three_quarters_fail),
     ("tls-missing-intermediate", listeners::tls_missing_intermediate),
     ("tls-no-sni", listeners::tls_no_sni),
     ("udp-port-closed", streams::udp_port_closed),
+    ("ws-gets-200", protocols::websocket_gets_200),
+    ("ws-meets-request-buffer", protocols::websocket_meets_request_buffer),
     ("ws-to-h2c-backend", streams::websocket_to_h2c_backend),
 ];
 

@@ -130,6 +130,9 @@ fn explained(
         Cause::Overflow => catalogue::CIRCUIT_BREAKER
             .found(subject, "the circuit breaker is open: `maxConnections` is reached")
             .fix("scale the backend, or raise `spec.circuitBreaker.maxConnections` in a BackendTrafficPolicy"),
+        Cause::IdleConnection => catalogue::NO_SUCCESS
+            .found(subject, "the idle timeout closes connections within a minute of their start")
+            .fix("if clients pause for longer, raise `spec.timeout.tcp.idleTimeout` in the ClientTrafficPolicy"),
         Cause::Denied => catalogue::ALL_DENIED
             .found(subject, "an authorization rule or the default action of its SecurityPolicy denies connections")
             .fix("if that isn't intended, correct `spec.authorization` of the SecurityPolicy"),

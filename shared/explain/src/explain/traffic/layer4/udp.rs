@@ -2,15 +2,12 @@
 
 use std::sync::Arc;
 
-use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use gateway_translate::decision::RouteFragment;
-use gateway_xds::table::ResourceType;
-use prost::Message as _;
 
 use super::backends::Destination;
 use crate::explain::distribution::{Distribution, Stage, Stop};
 use crate::explain::facts::Facts;
-use crate::explain::facts::counters::Period;
+use crate::explain::facts::counters::{Period, stat_name};
 use crate::explain::facts::requests::RUN;
 use crate::explain::facts::traffic::Symptom;
 use crate::explain::findings::{ALL_DENIED, NO_REPLY, NOT_RECOVERED};
@@ -21,11 +18,7 @@ use crate::explain::words::list;
 
 /// The latest datagrams to `destination`, at all proxies: the recent ones, or else the last.
 fn datagrams(facts: &Facts<'_>, ir_key: &str, destination: &Destination<'_>) -> Period {
-    let stat_name = |name: &String| {
-        let resource = facts.table(ir_key).ok().and_then(|table| table.of(ResourceType::Cluster).get(name));
-        let chosen = resource.and_then(|it| Cluster::decode(it.body.as_ref()).ok()).map(|it| it.alt_stat_name);
-        chosen.filter(|it| !it.is_empty()).unwrap_or_else(|| name.clone())
-    };
+    let stat_name = |name: &String| facts.table(ir_key).map_or_else(|_| name.clone(), |table| stat_name(table, name));
     let (names, admins): (Vec<String>, _) =
         (destination.clusters.iter().map(stat_name).collect(), facts.admins(ir_key));
     let periods = || admins.iter().flat_map(|admin| names.iter().filter_map(|name| admin.counters.datagrams.get(name)));

@@ -14,6 +14,8 @@ use crate::explain::subjects::effective_policies;
 use crate::explain::traffic::cause::Cause;
 use crate::explain::words::list;
 
+const ALPN: &str = "spec.tls.alpnProtocols";
+
 /// A listener, with its Gateway.
 pub(super) type Listener<'f> = (&'f GatewayContext, &'f ListenerContext);
 
@@ -24,7 +26,7 @@ pub(super) fn policy<'f>(facts: &Facts<'f>, (gateway, listener): Listener<'_>) -
 }
 
 /// The ClientTrafficPolicy of one of `listeners` that sets `path`.
-fn policy_with(facts: &Facts<'_>, listeners: &[Listener<'_>], path: &str) -> Option<Subject> {
+pub(super) fn policy_with(facts: &Facts<'_>, listeners: &[Listener<'_>], path: &str) -> Option<Subject> {
     let mut policies = listeners.iter().filter_map(|listener| policy(facts, *listener));
     let policy = policies.find(|it| value_at(&it.spec, path.trim_start_matches("spec.")).is_some())?;
     Some(facts.subject_of(Kind::Raw(ClientTrafficPolicy), &policy.id.key))
@@ -87,6 +89,12 @@ pub(super) fn finding(facts: &Facts<'_>, listeners: &[Listener<'_>], cause: Caus
             .fix("if these clients should pass without one, make the validation optional or remove it"),
         Cause::BadClientCertificate => validation(format!("the client certificates fail the validation of {name}"))
             .fix("check the CA, the expiry and the names of the clients' certificates against `clientValidation`"),
+        Cause::NoRequest if policy_with(facts, listeners, ALPN).is_some() => certificate(
+            facts,
+            listener,
+            at(ALPN, format!("clients don't accept the ALPN protocols or the certificate of {name}"))
+                .fix(format!("add the clients' protocol to `{ALPN}`; gRPC needs h2")),
+        ),
         Cause::CertificateRefused | Cause::NoRequest => certificate(
             facts,
             listener,
@@ -105,12 +113,7 @@ pub(super) fn finding(facts: &Facts<'_>, listeners: &[Listener<'_>], cause: Caus
 
 /// Adds to `finding` what may be wrong with the certificate of `listener`.
 fn certificate(facts: &Facts<'_>, listener: &ListenerContext, finding: Finding) -> Finding {
-    let mut references = listener.listener.tls.iter().flat_map(|tls| &tls.certificate_refs);
-    let read = references.find_map(|reference| {
-        let namespace = reference.namespace.as_deref().unwrap_or(&listener.parent.key.namespace);
-        let key = gateway_api::kubernetes::metadata::ObjectKey::new(namespace, &reference.name);
-        Some((facts.outcome.resources.secrets().get(&key)?.value("tls.crt")?, key))
-    });
+    let read = facts.certificates_of(listener).find_map(|(key, pem)| Some((pem?, key)));
     let trust = "check that it is for the name that clients use, and that they trust its CA";
     let Some((pem, key)) = read else { return finding.fix(trust) };
     let chain = in_pem(pem);

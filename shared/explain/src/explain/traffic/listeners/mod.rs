@@ -25,6 +25,32 @@ use crate::explain::words::list;
 /// The share of the stopped traffic, in percent, from which a second cause gets a finding too.
 const SECOND_CAUSE: u64 = 25;
 
+/// A part of the response code details, the ClientTrafficPolicy field that decides about such requests, and the fix.
+const REJECTIONS: &[(&str, &str, &str)] = &[
+    (
+        "underscore",
+        "spec.headers.withUnderscoresAction",
+        "remove the underscores from the header names, or set `spec.headers.withUnderscoresAction` in a ClientTrafficPolicy",
+    ),
+    ("low_version", "spec.http1.http10", "use HTTP/1.1, or set `spec.http1.http10` in a ClientTrafficPolicy"),
+    (
+        "path_normalization_failed",
+        "spec.path.escapedSlashesAction",
+        "remove `%2F` and `%5C` from the paths, or set `spec.path.escapedSlashesAction` in a ClientTrafficPolicy",
+    ),
+    (
+        "request_header_timeout",
+        "spec.timeout.http.requestHeadersReceivedTimeout",
+        "find out why clients send their headers so slowly",
+    ),
+    (
+        "codec_error",
+        "spec.proxyProtocol",
+        "check that clients speak HTTP to this port: TLS needs an HTTPS listener, and a PROXY header needs \
+         `spec.proxyProtocol` in a ClientTrafficPolicy",
+    ),
+];
+
 /// The traffic of the listeners that share a filter chain, or a port.
 #[derive(Default)]
 struct Arrivals<'f> {
@@ -180,19 +206,15 @@ fn unrouted(
         }
         _ => {
             let cause = format!("Envoy rejects the requests to listener {name} before it chooses a Route");
-            let fix = match responses.outcome.details.as_str() {
-                details if details.contains("underscore") => {
-                    "remove the underscores from the header names, or set `spec.headers.withUnderscoresAction` in a \
-                     ClientTrafficPolicy"
-                }
-                "low_version" => "use HTTP/1.1, or set `spec.http1.http10` in a ClientTrafficPolicy",
-                details if details.contains("codec_error") => {
-                    "check that clients speak HTTP to this port: TLS needs an HTTPS listener, and a PROXY header needs \
-                     `spec.proxyProtocol` in a ClientTrafficPolicy"
-                }
-                _ => "correct the clients' requests; Envoy's response code details say what is wrong with them",
+            let row = REJECTIONS.iter().find(|(part, ..)| responses.outcome.details.contains(part));
+            let Some(&(_, path, fix)) = row else {
+                let fix = "correct the clients' requests; Envoy's response code details say what is wrong with them";
+                return Some(NO_SUCCESS.found(parent, cause).fix(fix));
             };
-            Some(NO_SUCCESS.found(parent, cause).fix(fix))
+            Some(match handshakes::policy_with(facts, listeners, path) {
+                Some(policy) => NO_SUCCESS.found(policy, cause).at(path).fix(fix),
+                None => NO_SUCCESS.found(parent, cause).fix(fix),
+            })
         }
     }
 }

@@ -12,7 +12,6 @@ use crate::explain::findings::TOO_LARGE;
 use crate::explain::fix::Fix;
 use crate::explain::question::Kind;
 use crate::explain::report::Finding;
-use crate::explain::subjects::effective_policies;
 use crate::explain::traffic::limits::{INTENDED, ONLY_IF};
 
 /// Envoy's default limit for the headers of a request.
@@ -40,8 +39,7 @@ pub(crate) fn too_large<'f>(
         let finding = TOO_LARGE.found(of_gateway, "the request has more than Envoy's limit of 100 headers");
         return Some(finding.fix("send fewer headers"));
     }
-    let policy = effective_policies::id_of_listener(facts, gateway, listener, ClientTrafficPolicy);
-    let policy = policy.and_then(|id| facts.outcome.resources.raw_objects().with_id(&id));
+    let policy = super::handshakes::policy(facts, (gateway, listener));
     let is_default = policy.is_none_or(|it| value_at(&it.spec, LIMIT.trim_start_matches("spec.")).is_none());
     let cause = format!(
         "the request headers are larger than the limit of {kibibytes}Ki{} at listener {}",
