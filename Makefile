@@ -79,13 +79,13 @@ test-ipv6: ## Test install, traffic and explain in local IPv6-only and dual-stac
 	GATEWAY_CLUSTER_FAMILY=dual hack/test-cluster.sh install quickstart ip_families
 
 conformance: ## Run the Gateway API conformance suite ([PROFILES=…] [TESTS=…] [FEATURES=all], see docs/reference/conformance.md)
-	tests/cluster/conformance/run.sh
+	tests/cluster-tools/conformance/run.sh
 
 # The scripts in UNLINTED are exempt. Every other script is checked.
-UNLINTED := .ci/run tests/cluster/conformance/run.sh $(addprefix hack/,cluster.sh get-browser.sh get-envoy.sh \
+UNLINTED := .ci/run tests/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh get-browser.sh get-envoy.sh \
 	get-ratelimit.sh image.sh release.py size.py static-agent.sh test-cluster.sh test-krew.sh)
-SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* hack/* hack/*/* tests/cluster/* tests/cluster/*/*))
-LINT_PYTHON := tests/cluster/cluster tests/cluster/bench $(filter %.py,$(SCRIPTS))
+SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* hack/* hack/*/* tests/cluster-tools/* tests/cluster-tools/*/*))
+LINT_PYTHON := tests/cluster-tools/cluster tests/cluster-tools/bench $(filter %.py,$(SCRIPTS))
 LINT_SHELL := $(filter %.sh,$(SCRIPTS))
 
 .venv/linters: hack/lint-requirements.txt
@@ -128,7 +128,7 @@ bench: bench-programs ## Measure translation, queries, the request log, many pro
 	@if why=$$(hack/cluster.sh where 2>&1); then hack/bench-agent.sh; else echo "not run: the whole agent: $$why"; fi
 
 bench-cluster: ## Measure any control plane that is installed in a cluster on this machine (CLASS=NAME PROCESS=NAME [ROUTES=5000])
-	hack/cluster.sh exec tests/cluster/bench $(CLASS:%=--class %) $(PROCESS:%=--process %) --routes $(or $(ROUTES),5000) --parallel 3 --changes 15
+	hack/cluster.sh exec tests/cluster-tools/bench $(CLASS:%=--class %) $(PROCESS:%=--process %) --routes $(or $(ROUTES),5000) --parallel 3 --changes 15
 
 soak: bench-programs ## Make 10,000 changes under traffic, and kill the agent 20 times ([SOAK="--changes 1000 --kills 2 --seed 2"])
 	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TARGET)/release/gateway-tools soak $(SOAK)

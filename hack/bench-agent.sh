@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Benchmarks the release build of the agent: starts an empty local cluster, installs the agent, runs tests/cluster/bench
+# Benchmarks the release build of the agent: starts an empty local cluster, installs the agent, runs tests/cluster-tools/bench
 # and stops the cluster.
 #
 #   hack/bench-agent.sh [ARGUMENT ...]
 #
-# The arguments are those of `tests/cluster/bench --help`. They override `--routes 1000,5000,20000 --parallel 3`.
+# The arguments are those of `tests/cluster-tools/bench --help`. They override `--routes 1000,5000,20000 --parallel 3`.
 # A relative --output path starts at the root of the repository. KEEP=1 leaves the cluster up.
 set -euo pipefail
 case ${1:-} in
@@ -20,7 +20,7 @@ fail() {
 class=bench
 arguments=(--class "$class" --process gateway-agent --routes "1000,5000,20000" --parallel 3 "$@")
 # Rejects bad arguments before the cluster starts.
-PYTHONPATH=tests/cluster python3 -c 'from benchmark.arguments import parse; parse()' "${arguments[@]}"
+PYTHONPATH=tests/cluster-tools python3 -c 'from benchmark.arguments import parse; parse()' "${arguments[@]}"
 
 release=$(readlink -m "${CARGO_TARGET_DIR:-target}/release")
 for binary in gateway-agent kubectl-gateway; do
@@ -29,7 +29,7 @@ done
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)
 export AGENT_IMAGE=${AGENT_IMAGE:-ghcr.io/gateway-agent/gateway-agent:v$version}
 
-if [ -n "${KUBECONFIG:-}" ] && [ "$KUBECONFIG" != "$(tests/cluster/cluster kubeconfig)" ]; then
+if [ -n "${KUBECONFIG:-}" ] && [ "$KUBECONFIG" != "$(tests/cluster-tools/cluster kubeconfig)" ]; then
   fail "KUBECONFIG is $KUBECONFIG, but this benchmark starts its own local cluster: unset KUBECONFIG"
 fi
 where=$(hack/cluster.sh where 2>&1) || fail "cannot start the local cluster: $where"
@@ -61,4 +61,4 @@ trap 'exit 143' TERM
   hack/cluster.sh exec "$release/kubectl-gateway" install --yes --image "$AGENT_IMAGE" --gateway-class "$class" \
     --gateway-api-crds "$definitions"
 } >&2
-hack/cluster.sh exec tests/cluster/bench "${arguments[@]}"
+hack/cluster.sh exec tests/cluster-tools/bench "${arguments[@]}"

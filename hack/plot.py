@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Draw benchmark results as an SVG bar chart.
 
-RESULTS.json is a JSON list of results of tests/cluster/bench. They must have different labels and the same size.
+RESULTS.json is a JSON list of results of tests/cluster-tools/bench. They must have different labels and the same size.
 """
 
 import argparse

@@ -10,7 +10,7 @@ cd "$(dirname "$0")/.."
 
 if ! which=$(hack/cluster.sh where 2>&1); then
   echo "error: no cluster for the tests: $which" >&2
-  echo "See tests/cluster/README.md for the requirements of the local cluster, and for how to use kind." >&2
+  echo "See tests/cluster-tools/README.md for the requirements of the local cluster, and for how to use kind." >&2
   exit 1
 fi
 echo "tests in $which"
@@ -37,7 +37,7 @@ for line in sys.stdin:
 }
 
 suite() {
-  (cd tests/cluster/conformance &&
+  (cd tests/cluster-tools/conformance &&
     GOTOOLCHAIN=auto CGO_ENABLED=0 go test -c -trimpath -ldflags '-s -w' -o "$target/cluster/conformance.test" .)
 }
 

@@ -2,8 +2,6 @@
 
 pub mod access;
 pub mod admin;
-pub mod agent;
-pub mod api;
 pub mod certificates;
 pub mod cluster;
 pub mod dashboard;
@@ -13,9 +11,11 @@ pub mod extension_servers;
 pub mod externals;
 pub mod infra;
 pub mod leader;
+pub mod lifecycle;
 pub mod metrics;
 pub mod program;
 pub mod provider;
+pub mod query_service;
 pub mod rate_limit;
 pub mod request_log;
 pub mod runtime;

@@ -9,10 +9,10 @@ use anyhow::{Context as _, bail};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tracing::{info, warn};
 
-use crate::agent::Agent;
 use crate::certificates;
 use crate::infra::host::{EXEC_MODE, GUARD_MODE, guard};
 use crate::infra::shutdown_manager;
+use crate::lifecycle::Agent;
 use crate::program::args::{Args, Cli, Command};
 use crate::program::input_file;
 use crate::program::logging;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::pin::{Pin, pin};
 use std::time::Duration;
 
-use gateway_shared::explain::question::Kind;
+use gateway_shared::reports::question::Kind;
 use gateway_shared::values::http_proxy::HttpProxies;
 use hyper::header::{AUTHORIZATION, HeaderValue};
 use hyper::{Request, Uri};

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::process::ExitCode;
 
-use gateway_shared::explain::status::State;
+use gateway_shared::reports::status::State;
 
 /// The exit codes, the same for every command and output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

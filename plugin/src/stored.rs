@@ -9,9 +9,9 @@ use std::sync::Arc;
 use futures::StreamExt as _;
 use gateway_shared::api::kinds::{Capability, ObjectKind};
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::explain::direct::reading::{ObjectId, Unlisted, Unread};
-use gateway_shared::explain::direct::translation::key_of;
 use gateway_shared::install::{CONFIG_KEY, CONFIG_MAP, SECRETS};
+use gateway_shared::reports::direct::reading::{ObjectId, Unlisted, Unread};
+use gateway_shared::reports::direct::translation::key_of;
 use gateway_shared::resources::references::{named_at, named_in};
 use serde_json::{Value, json};
 

@@ -12,7 +12,7 @@ use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::api::raw_object::of_extension_key;
-use gateway_shared::explain::question::Kind;
+use gateway_shared::reports::question::Kind;
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SubjectAccessReview, SubjectAccessReviewSpec};
 use kube::api::{ObjectMeta, PostParams};
 use kube::{Api, Client};
@@ -213,8 +213,8 @@ fn question(caller: Caller, right: Right) -> SubjectAccessReview {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::explain::extension_kind::EXTENSION;
-    use gateway_shared::gatewayapi::decision::RouteKind;
+    use gateway_shared::reports::extension_kind::EXTENSION;
+    use gateway_shared::translate::decision::RouteKind;
 
     use super::*;
 

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::explain::proxies::{ProxyList, ProxyState};
-use gateway_shared::explain::question::Kind;
+use gateway_shared::reports::proxies::{ProxyList, ProxyState};
+use gateway_shared::reports::question::Kind;
 use tonic::Status;
 
 use super::Visitor;
@@ -68,7 +68,7 @@ pub async fn covered(mut list: ProxyList, named: bool, visitor: &Visitor) -> Res
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::explain::report::API_VERSION;
+    use gateway_shared::reports::report::API_VERSION;
     use serde_json::json;
 
     use super::*;

@@ -2,11 +2,11 @@
 //! name and may get.
 
 use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::explain::question::Kind;
-use gateway_shared::explain::report::Subject;
-use gateway_shared::gatewayapi::decision::RouteKind;
 use gateway_shared::inspect::resources::ResourceList;
 use gateway_shared::inspect::traffic::{Sample, Series};
+use gateway_shared::reports::question::Kind;
+use gateway_shared::reports::report::Subject;
+use gateway_shared::translate::decision::RouteKind;
 use tonic::Status;
 
 use super::Visitor;

@@ -3,11 +3,11 @@
 
 use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::explain::extension_kind::EXTENSION;
-use gateway_shared::explain::filter::Filter;
-use gateway_shared::explain::question::Kind;
-use gateway_shared::explain::report::Subject;
-use gateway_shared::explain::status::StatusList;
+use gateway_shared::reports::extension_kind::EXTENSION;
+use gateway_shared::reports::filter::Filter;
+use gateway_shared::reports::question::Kind;
+use gateway_shared::reports::report::Subject;
+use gateway_shared::reports::status::StatusList;
 use tonic::Status;
 
 use super::Visitor;
@@ -171,8 +171,8 @@ async fn hidden(filter: &Filter, listed: &Listed, visitor: &Visitor) -> Result<O
 mod tests {
     use std::sync::Arc;
 
-    use gateway_shared::explain::status::{Row, State};
-    use gateway_shared::gatewayapi::decision::RouteKind;
+    use gateway_shared::reports::status::{Row, State};
+    use gateway_shared::translate::decision::RouteKind;
 
     use super::*;
     use crate::access::authorization::{Answer, Rights};

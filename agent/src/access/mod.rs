@@ -17,7 +17,7 @@ pub mod tracing;
 pub mod tunnel;
 
 use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::explain::report::Subject;
+use gateway_shared::reports::report::Subject;
 use kube::Client;
 use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Status};

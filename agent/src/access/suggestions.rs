@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use gateway_shared::api::kinds::{Capability, ObjectKind};
-use gateway_shared::explain::extension_kind::EXTENSION;
-use gateway_shared::explain::facts::nameable::Nameable;
-use gateway_shared::explain::question::{Kind, Question};
-use gateway_shared::gatewayapi::decision::RouteKind;
+use gateway_shared::reports::extension_kind::EXTENSION;
+use gateway_shared::reports::facts::nameable::Nameable;
+use gateway_shared::reports::question::{Kind, Question};
+use gateway_shared::translate::decision::RouteKind;
 use tonic::Status;
 
 use super::Visitor;

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::explain::question::Kind;
-use gateway_shared::explain::report::{Severity, Subject};
+use gateway_shared::reports::question::Kind;
+use gateway_shared::reports::report::{Severity, Subject};
 use gateway_shared::trace::Unclear;
 use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Protocol;
@@ -155,7 +155,7 @@ pub async fn unclear(Unclear(gateways): &Unclear, visitor: &Visitor) -> Result<S
 mod tests {
     use std::sync::Arc;
 
-    use gateway_shared::explain::report::API_VERSION;
+    use gateway_shared::reports::report::API_VERSION;
     use serde_json::json;
 
     use super::*;

@@ -13,7 +13,7 @@ use tonic::{Code, Extensions, Request, Status};
 
 use super::frame::{Tab, frame};
 use crate::access::Visitor;
-use crate::api::explain_service::ExplainService;
+use crate::query_service::explain_service::ExplainService;
 
 /// The caller who requests a page.
 pub(super) struct PageClient {

@@ -2,7 +2,7 @@
 
 use axum::extract::Query;
 use axum::response::Html;
-use gateway_shared::explain::findings::{CATALOGUE, Definition};
+use gateway_shared::reports::findings::{CATALOGUE, Definition};
 use maud::html;
 use serde::Deserialize;
 use tonic::Status;

@@ -2,9 +2,9 @@
 
 use axum::response::Html;
 use form_urlencoded::Serializer;
-use gateway_shared::explain::question::Kind;
-use gateway_shared::explain::report::{LayerName, Subject};
-use gateway_shared::explain::status::State;
+use gateway_shared::reports::question::Kind;
+use gateway_shared::reports::report::{LayerName, Subject};
+use gateway_shared::reports::status::State;
 use maud::{DOCTYPE, Markup, html};
 
 /// The tabs of the navigation bar.

@@ -21,12 +21,12 @@ use axum::http::{HeaderName, HeaderValue, header};
 use axum::response::Response;
 use axum::routing::get;
 use axum::{Extension, Router};
-use gateway_shared::explain::graph::picture::STYLE;
+use gateway_shared::reports::graph::picture::STYLE;
 use tonic::Status;
 
 use self::api_client::Refused;
 use self::recorder::Recorder;
-use crate::api::explain_service::ExplainService;
+use crate::query_service::explain_service::ExplainService;
 
 /// Security headers for every response: no third-party resources, no inline scripts, no caching, no framing.
 const PROTECTION: [(HeaderName, &str); 7] = [

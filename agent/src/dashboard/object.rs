@@ -2,12 +2,12 @@
 
 use axum::extract::Query;
 use axum::response::Html;
-use gateway_shared::explain::graph::Graph;
-use gateway_shared::explain::report::{
-    Became, EffectivePolicy, Fact, Finding, Layer, Report, Severity, Subject, Verdict,
-};
 use gateway_shared::proto::v1::agent_server::Agent as _;
 use gateway_shared::proto::v1::{ExplainRequest, GraphRequest, Target};
+use gateway_shared::reports::graph::Graph;
+use gateway_shared::reports::report::{
+    Became, EffectivePolicy, Fact, Finding, Layer, Report, Severity, Subject, Verdict,
+};
 use maud::{Markup, html};
 use serde::Deserialize;
 use tonic::Status;

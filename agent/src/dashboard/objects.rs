@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::Query;
 use axum::response::Html;
-use gateway_shared::explain::report::Subject;
-use gateway_shared::explain::status::{Row, State, StatusList};
 use gateway_shared::proto::v1::StatusRequest;
 use gateway_shared::proto::v1::agent_server::Agent as _;
+use gateway_shared::reports::report::Subject;
+use gateway_shared::reports::status::{Row, State, StatusList};
 use maud::{Markup, html};
 use serde::Deserialize;
 

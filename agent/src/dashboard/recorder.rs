@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use gateway_shared::explain::facts::concern::{self, Concern};
 use gateway_shared::inspect::traffic::{Sample, Traffic};
+use gateway_shared::reports::facts::concern::{self, Concern};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::api::explain_service::{ExplainService, about};
 use crate::evidence::traffic::{Counting, counted};
+use crate::query_service::explain_service::{ExplainService, about};
 
 /// How long one step is, and how many are kept: a quarter of an hour.
 const STEP: Duration = Duration::from_secs(10);

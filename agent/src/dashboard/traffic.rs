@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use axum::Extension;
 use axum::response::Html;
-use gateway_shared::explain::report::Subject;
-use gateway_shared::explain::status::StatusList;
-use gateway_shared::explain::words::age;
 use gateway_shared::inspect::traffic::{Flow, Place, Silent, Traffic, Unit, share};
 use gateway_shared::proto::v1::StatusRequest;
 use gateway_shared::proto::v1::agent_server::Agent as _;
+use gateway_shared::reports::report::Subject;
+use gateway_shared::reports::status::StatusList;
+use gateway_shared::reports::words::age;
 use maud::{Markup, PreEscaped, html};
 
 use super::api_client::{PageClient, Refused, read};

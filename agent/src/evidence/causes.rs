@@ -3,12 +3,12 @@
 use std::time::SystemTime;
 
 use futures::StreamExt as _;
-use gateway_shared::explain::facts::Facts;
-use gateway_shared::explain::facts::counters::ScriptError;
-use gateway_shared::explain::facts::evidence::{Known, LiveEvidence, ProxyFacts};
-use gateway_shared::explain::facts::sources::Sources;
-use gateway_shared::explain::traffic::probes;
 use gateway_shared::pipeline::Outcome;
+use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::facts::counters::ScriptError;
+use gateway_shared::reports::facts::evidence::{Known, LiveEvidence, ProxyFacts};
+use gateway_shared::reports::facts::sources::Sources;
+use gateway_shared::reports::traffic::probes;
 
 use super::EvidenceSources;
 use super::logs::LogFile;

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
-use gateway_shared::explain::facts::evidence::FailingEndpoint;
 use gateway_shared::inspect::admin::clusters::Statuses;
+use gateway_shared::reports::facts::evidence::FailingEndpoint;
 
 use super::admin::{Admin, BY_NAME, by_name};
 use super::endpoints::Memory;

@@ -5,9 +5,9 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
-use gateway_shared::explain::facts::counters::{Counters, Growth, Period};
-use gateway_shared::explain::facts::requests::{RUN, WINDOW_SECONDS};
 use gateway_shared::inspect::admin::clusters::Statuses;
+use gateway_shared::reports::facts::counters::{Counters, Growth, Period};
+use gateway_shared::reports::facts::requests::{RUN, WINDOW_SECONDS};
 use rustc_hash::FxBuildHasher;
 
 use super::admin::Admin;

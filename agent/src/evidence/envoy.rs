@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
-use gateway_shared::explain::facts::concern::Clusters;
-use gateway_shared::explain::facts::evidence::{AdminFacts, EndpointFailure};
-use gateway_shared::explain::facts::requests::RuleId;
 use gateway_shared::inspect::admin::config_dump::{
     Dump, LISTENERS, MADE, ROUTE_VERSIONS, ROUTES, ROUTES_BY_NAME, WARMING_CLUSTERS, facts, requests,
 };
+use gateway_shared::reports::facts::concern::Clusters;
+use gateway_shared::reports::facts::evidence::{AdminFacts, EndpointFailure};
+use gateway_shared::reports::facts::requests::RuleId;
 use gateway_shared::xds::{plain_name, rate_limit_service};
 use tokio::io::{AsyncRead, AsyncWrite};
 
@@ -120,7 +120,7 @@ async fn loaded_routes(admin: &mut Admin, served: &[Arc<str>]) -> Result<Vec<Str
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::explain::facts::evidence::{EndpointCount, Requests};
+    use gateway_shared::reports::facts::evidence::{EndpointCount, Requests};
     use serde_json::{Value, json};
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 

@@ -21,13 +21,13 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 
-use gateway_shared::explain::facts::concern::{Clusters, Concern};
-use gateway_shared::explain::facts::evidence::{
+use gateway_shared::pipeline::{self, Outcome};
+use gateway_shared::reports::facts::concern::{Clusters, Concern};
+use gateway_shared::reports::facts::evidence::{
     AdminFacts, Delivery, FleetEvidence, Held, InfraFacts, Known, LiveEvidence, ProxyFacts, RejectedResource,
     Rejection, ResponseTiming, SnapshotFacts,
 };
-use gateway_shared::explain::facts::requests::{RecentRequests, RequestScope};
-use gateway_shared::pipeline::{self, Outcome};
+use gateway_shared::reports::facts::requests::{RecentRequests, RequestScope};
 use gateway_shared::xds::table::ResourceType;
 use tokio::sync::{Semaphore, watch};
 

@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use gateway_shared::api::kubernetes::endpoint_slice::SERVICE_NAME_LABEL;
-use gateway_shared::explain::facts::evidence::ProxyFacts;
-use gateway_shared::explain::facts::requests::{RequestScope, RuleId, RuleRequests};
 use gateway_shared::install::API_PORT;
 use gateway_shared::proto::v1::agent_client::AgentClient;
 use gateway_shared::proto::v1::{ConnectedRequest, ConnectedResponse};
+use gateway_shared::reports::facts::evidence::ProxyFacts;
+use gateway_shared::reports::facts::requests::{RequestScope, RuleId, RuleRequests};
 use hyper_util::rt::TokioIo;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::api::ListParams;

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use gateway_shared::explain::facts::concern::{Clusters, Concern};
 use gateway_shared::pipeline::Outcome;
+use gateway_shared::reports::facts::concern::{Clusters, Concern};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 

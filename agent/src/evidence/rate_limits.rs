@@ -1,6 +1,6 @@
 //! The state of the rate limit service, which may be connected to any one of the agents.
 
-use gateway_shared::explain::facts::evidence::{Known, RateLimitFacts};
+use gateway_shared::reports::facts::evidence::{Known, RateLimitFacts};
 
 use super::peers::{Peers, Told};
 use crate::rate_limit::connections::Connections;

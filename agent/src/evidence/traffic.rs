@@ -8,17 +8,17 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use futures::future::join_all;
-use gateway_shared::explain::facts::Facts;
-use gateway_shared::explain::facts::concern::{Clusters, Concern};
-use gateway_shared::explain::facts::requests::{RequestScope, RuleId};
-use gateway_shared::explain::facts::sources::Sources;
-use gateway_shared::explain::filter::Filter;
-use gateway_shared::explain::question::Kind;
-use gateway_shared::explain::report::Subject;
-use gateway_shared::gatewayapi::decision::RouteKind;
 use gateway_shared::inspect::behind::{EnvoyStats, Names};
 use gateway_shared::inspect::traffic::{Counted, Counts, Place, Sample, Series};
 use gateway_shared::pipeline::Outcome;
+use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::facts::concern::{Clusters, Concern};
+use gateway_shared::reports::facts::requests::{RequestScope, RuleId};
+use gateway_shared::reports::facts::sources::Sources;
+use gateway_shared::reports::filter::Filter;
+use gateway_shared::reports::question::Kind;
+use gateway_shared::reports::report::Subject;
+use gateway_shared::translate::decision::RouteKind;
 use serde::Deserialize;
 
 use super::EvidenceSources;

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::explain::facts::sources::Identity;
-use gateway_shared::explain::facts::stale::Observed;
-use gateway_shared::explain::question::Kind;
-use gateway_shared::gatewayapi::status::object::{HeldFleets, Statuses};
-use gateway_shared::gatewayapi::status::subjects::{Subject, SubjectKind};
 use gateway_shared::pipeline::Outcome;
 use gateway_shared::reading::read;
+use gateway_shared::reports::facts::sources::Identity;
+use gateway_shared::reports::facts::stale::Observed;
+use gateway_shared::reports::question::Kind;
+use gateway_shared::translate::status::object::{HeldFleets, Statuses};
+use gateway_shared::translate::status::subjects::{Subject, SubjectKind};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 use kube::core::DynamicObject;
 use kube::{Api, Client};

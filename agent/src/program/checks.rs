@@ -11,8 +11,8 @@ use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_shared::api::kinds::{Capability, ObjectKind};
 use gateway_shared::config::Config;
 use gateway_shared::diagnostic::Diagnostic;
-use gateway_shared::gatewayapi::fleets::envoy_proxy;
 use gateway_shared::resources::decode::Finding;
+use gateway_shared::translate::fleets::envoy_proxy;
 
 /// Validates that a duration of the configuration, if set, is greater than zero.
 pub(crate) fn positive(time: Option<duration::Duration>, field: &str) -> anyhow::Result<Option<Duration>> {

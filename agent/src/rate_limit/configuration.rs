@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use envoy_types::pb::google::protobuf::Any;
-use gateway_shared::gatewayapi::translate::Translation;
+use gateway_shared::translate::translate::Translation;
 use gateway_shared::xds::rate_limit_service;
 use tokio::sync::watch;
 use xxhash_rust::xxh3::Xxh3;

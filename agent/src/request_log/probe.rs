@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gateway_shared::explain::certificate::{Certificate, certificate};
-use gateway_shared::explain::facts::requests::Probe;
-use gateway_shared::explain::traffic::probes::HealthRequest;
+use gateway_shared::reports::certificate::{Certificate, certificate};
+use gateway_shared::reports::facts::requests::Probe;
+use gateway_shared::reports::traffic::probes::HealthRequest;
 use gateway_shared::values::local_address::{is_loopback, is_metadata};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;

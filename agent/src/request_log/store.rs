@@ -5,11 +5,11 @@ use std::ops::Bound;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use gateway_shared::explain::facts::requests::{ListenerId, RecentRequests, RequestScope, RuleId, RuleRequests};
-use gateway_shared::explain::traffic::cause::Cause;
-use gateway_shared::gatewayapi::decision::RouteFragment;
-use gateway_shared::gatewayapi::engine::assembly::RouteId;
 use gateway_shared::pipeline::Outcome;
+use gateway_shared::reports::facts::requests::{ListenerId, RecentRequests, RequestScope, RuleId, RuleRequests};
+use gateway_shared::reports::traffic::cause::Cause;
+use gateway_shared::translate::decision::RouteFragment;
+use gateway_shared::translate::engine::assembly::RouteId;
 use gateway_shared::xds::request_log::{Class, ConnectionLine, Line, OTHERS, REQUESTS};
 use gateway_shared::xds::table::ResourceType;
 use xxhash_rust::xxh3::xxh3_64_with_seed;

@@ -4,10 +4,10 @@
 
 use std::collections::VecDeque;
 
-use gateway_shared::explain::facts::requests::{
+use gateway_shared::reports::facts::requests::{
     Clients, EndpointAttempts, Health, Outcome, RUN, Responses, RuleRequests, Streak,
 };
-use gateway_shared::explain::traffic::cause::{Cause, Effect};
+use gateway_shared::reports::traffic::cause::{Cause, Effect};
 use gateway_shared::xds::request_log::{Class, Line};
 use xxhash_rust::xxh3::xxh3_64;
 

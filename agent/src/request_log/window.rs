@@ -1,6 +1,6 @@
 //! A count over a sliding window, in constant space. Times are milliseconds on the agent's clock.
 
-use gateway_shared::explain::facts::requests::WINDOW_SECONDS;
+use gateway_shared::reports::facts::requests::WINDOW_SECONDS;
 
 /// The length of the window.
 pub(super) const WINDOW: u64 = WINDOW_SECONDS * 1000;

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use gateway_shared::config::Config;
-use gateway_shared::gatewayapi::status::object::{HeldFleets, Statuses};
-use gateway_shared::gatewayapi::status::subjects::{Subject, SubjectKind};
 use gateway_shared::ir::served::Served;
 use gateway_shared::status::live::LiveFleets;
+use gateway_shared::translate::status::object::{HeldFleets, Statuses};
+use gateway_shared::translate::status::subjects::{Subject, SubjectKind};
 
 use crate::telemetry::trace::Trace;
 use crate::translation::Translated;

@@ -15,8 +15,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use gateway_shared::config::Config;
-use gateway_shared::gatewayapi::status::subjects::{Subject, SubjectKind};
 use gateway_shared::status::live::LiveFleets;
+use gateway_shared::translate::status::subjects::{Subject, SubjectKind};
 use kube::Client;
 use tokio::sync::watch::Receiver;
 use tokio::task::JoinSet;

@@ -4,7 +4,7 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::{Duration, Instant};
 
-use gateway_shared::gatewayapi::status::subjects::Subject;
+use gateway_shared::translate::status::subjects::Subject;
 
 use crate::program::waiting::Backoff;
 
@@ -217,7 +217,7 @@ impl Queue {
 #[cfg(test)]
 mod tests {
     use gateway_shared::api::kubernetes::metadata::ObjectKey;
-    use gateway_shared::gatewayapi::status::subjects::SubjectKind;
+    use gateway_shared::translate::status::subjects::SubjectKind;
 
     use super::*;
 

@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use gateway_shared::api::kubernetes::metadata::{Object as _, Timestamp};
-use gateway_shared::gatewayapi::fleets::classes::FINALIZER;
-use gateway_shared::gatewayapi::status::subjects::{Subject, SubjectKind};
 use gateway_shared::status::merge::merge;
+use gateway_shared::translate::fleets::classes::FINALIZER;
+use gateway_shared::translate::status::subjects::{Subject, SubjectKind};
 use tracing::{debug, warn};
 
 use super::inputs::Inputs;

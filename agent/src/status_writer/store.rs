@@ -2,7 +2,7 @@
 
 use gateway_shared::api::kinds::KindNames;
 use gateway_shared::api::raw_object::of_extension_key;
-use gateway_shared::gatewayapi::status::subjects::Subject;
+use gateway_shared::translate::status::subjects::Subject;
 use kube::Client;
 use kube::api::{PatchParams, PostParams};
 use kube::core::{Request, Status, request};
@@ -165,8 +165,8 @@ mod tests {
     use std::sync::{Arc, Mutex};
 
     use gateway_shared::api::kubernetes::metadata::ObjectKey;
-    use gateway_shared::gatewayapi::decision::RouteKind;
-    use gateway_shared::gatewayapi::status::subjects::SubjectKind;
+    use gateway_shared::translate::decision::RouteKind;
+    use gateway_shared::translate::status::subjects::SubjectKind;
     use http_body_util::BodyExt as _;
     use hyper::{Response, StatusCode};
     use kube::client::Body;

@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::explain::facts::requests::ObjectChange;
-use gateway_shared::explain::question::Kind;
+use gateway_shared::reports::facts::requests::ObjectChange;
+use gateway_shared::reports::question::Kind;
 use gateway_shared::resources::Resources;
 use gateway_shared::trace::journey::Noted;
 use gateway_shared::trace::serving::Publication;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-use gateway_shared::gatewayapi::fleets::fleet::Fleet;
 use gateway_shared::ir::xds::Xds;
+use gateway_shared::translate::fleets::fleet::Fleet;
 use tokio::sync::watch;
 
 use super::Latest;

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant, SystemTime};
 use gateway_shared::api::kubernetes::metadata::Timestamp;
 use gateway_shared::config::Config;
 use gateway_shared::extension_server::Answers;
-use gateway_shared::gatewayapi::translate::Translation;
 use gateway_shared::pipeline::{self, Outcome};
 use gateway_shared::resources::Resources;
 use gateway_shared::resources::envoy_versions::OlderProxies;
 use gateway_shared::resources::externals::{Externals, Wanted};
+use gateway_shared::translate::translate::Translation;
 use gateway_shared::xds::table::{ResourceType, Table};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -370,8 +370,8 @@ mod tests {
     use gateway_shared::api::envoy_proxy::EnvoyProxy;
     use gateway_shared::api::gateway_api::gateway::Gateway;
     use gateway_shared::api::gateway_api::gateway_class::GatewayClass;
-    use gateway_shared::gatewayapi::fleets::fleet::Fleet;
     use gateway_shared::pipeline::HeldBack;
+    use gateway_shared::translate::fleets::fleet::Fleet;
     use serde_json::json;
 
     use super::*;

@@ -8,8 +8,8 @@ use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::{ObjectKey, Refusal};
 use gateway_shared::api::raw_object::RawKind;
-use gateway_shared::gatewayapi::decision::RouteKind;
 use gateway_shared::resources::Resources;
+use gateway_shared::translate::decision::RouteKind;
 use serde_json::Value;
 use tracing::{info, warn};
 

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use gateway_shared::config::Config;
-use gateway_shared::gatewayapi::translate::Translation;
+use gateway_shared::translate::translate::Translation;
 use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, TokenReviewStatus, UserInfo};
 use kube::api::{ObjectMeta, PostParams};
 use kube::{Api, Client};

@@ -1,8 +1,8 @@
 //! Which objects are meant: `TYPE/NAME`, `TYPE NAME`, `-n`, `-A`, `-l`.
 
 use clap::Args;
-use gateway_shared::explain::extension_kind::meant;
-use gateway_shared::explain::question::Kind;
+use gateway_shared::reports::extension_kind::meant;
+use gateway_shared::reports::question::Kind;
 
 /// The namespace flags.
 #[derive(Clone, Debug, Default, Args)]

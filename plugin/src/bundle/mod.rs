@@ -4,7 +4,7 @@ pub mod archive;
 pub(crate) mod contents;
 pub mod recorded;
 
-/// The archive's metadata: a [`Recording`](gateway_shared::explain::report::Recording).
+/// The archive's metadata: a [`Recording`](gateway_shared::reports::report::Recording).
 pub const ABOUT: &str = "bundle.json";
 /// The folder with the objects, one list per kind.
 pub const OBJECTS: &str = "objects";

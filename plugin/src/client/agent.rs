@@ -7,12 +7,6 @@ use std::time::Duration;
 
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::explain::extension_kind::typed;
-use gateway_shared::explain::graph::Graph;
-use gateway_shared::explain::proxies::ProxyList;
-use gateway_shared::explain::question::{Kind, Question};
-use gateway_shared::explain::report::Report;
-use gateway_shared::explain::status::StatusList;
 use gateway_shared::inspect::levels::LogLevelList;
 use gateway_shared::inspect::resources::ResourceList;
 use gateway_shared::inspect::traffic::{Sample, Silent};
@@ -25,6 +19,12 @@ use gateway_shared::proto::v1::{
     LogLevelsRequest, LogsRequest, PreviewRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
     SendRequest, StatusRequest, Target, TraceRequest, TrafficRequest, VersionRequest, VersionResponse,
 };
+use gateway_shared::reports::extension_kind::typed;
+use gateway_shared::reports::graph::Graph;
+use gateway_shared::reports::proxies::ProxyList;
+use gateway_shared::reports::question::{Kind, Question};
+use gateway_shared::reports::report::Report;
+use gateway_shared::reports::status::StatusList;
 use gateway_shared::trace::journey::Journey;
 use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Request as Traced;

@@ -2,12 +2,12 @@
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::config::Config;
-use gateway_shared::explain::extension_kind::meant;
-use gateway_shared::explain::facts::Facts;
-use gateway_shared::explain::filter::{Filter, LabelTerm};
-use gateway_shared::explain::graph::{self, Graph, Readable, Selection};
-use gateway_shared::explain::question::Question;
 use gateway_shared::proto::v1::Target;
+use gateway_shared::reports::extension_kind::meant;
+use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::filter::{Filter, LabelTerm};
+use gateway_shared::reports::graph::{self, Graph, Readable, Selection};
+use gateway_shared::reports::question::Question;
 use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Request;
 use gateway_shared::trace::{self, Unclear};

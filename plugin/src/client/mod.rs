@@ -8,8 +8,8 @@ pub(crate) mod queries;
 
 use std::ops::Deref;
 
-use gateway_shared::explain::report;
-use gateway_shared::explain::words::list;
+use gateway_shared::reports::report;
+use gateway_shared::reports::words::list;
 
 pub use self::agent::RunningAgent;
 pub(crate) use self::agent::{Freshness, target};

@@ -4,11 +4,6 @@ use std::collections::BTreeMap;
 
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::explain::graph::Graph;
-use gateway_shared::explain::proxies::ProxyList;
-use gateway_shared::explain::question::Question;
-use gateway_shared::explain::report::Report;
-use gateway_shared::explain::status::StatusList;
 use gateway_shared::inspect::levels::LogLevelList;
 use gateway_shared::inspect::resources::ResourceList;
 use gateway_shared::inspect::traffic::Silent;
@@ -17,6 +12,11 @@ use gateway_shared::proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
     StatusRequest, VersionResponse,
 };
+use gateway_shared::reports::graph::Graph;
+use gateway_shared::reports::proxies::ProxyList;
+use gateway_shared::reports::question::Question;
+use gateway_shared::reports::report::Report;
+use gateway_shared::reports::status::StatusList;
 use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Request as Traced;
 use serde_json::Value;

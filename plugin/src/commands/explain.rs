@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use gateway_shared::explain;
-use gateway_shared::explain::extension_kind::{meant, typed};
-use gateway_shared::explain::facts::Facts;
-use gateway_shared::explain::filter::Filter;
-use gateway_shared::explain::fix::edit;
-use gateway_shared::explain::question::Question;
-use gateway_shared::explain::report::{Finding, Report, Verdict};
-use gateway_shared::explain::status::{Row, State, state_of};
+use gateway_shared::reports;
+use gateway_shared::reports::extension_kind::{meant, typed};
+use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::filter::Filter;
+use gateway_shared::reports::fix::edit;
+use gateway_shared::reports::question::Question;
+use gateway_shared::reports::report::{Finding, Report, Verdict};
+use gateway_shared::reports::status::{Row, State, state_of};
 
 use crate::args::explain::{Explain, FixHow};
 use crate::args::output::{Document, FailOn, Format};
@@ -83,11 +83,11 @@ pub fn run(asked: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) 
         Some(named) => named,
         None => {
             let filter = status::filter(object, scope, None)?.among(&kinds).map_err(usage)?;
-            found(&explain::status::status(&facts, &filter).items, &filter, *all)?
+            found(&reports::status::status(&facts, &filter).items, &filter, *all)?
         }
     };
     let questions = local::questions(&questions, &offline.configuration.settings)?;
-    let mut reports: Vec<Report> = questions.iter().map(|question| explain::explain(question, &facts)).collect();
+    let mut reports: Vec<Report> = questions.iter().map(|question| reports::explain(question, &facts)).collect();
     let findings = reports.iter_mut().flat_map(|report| &mut report.layers).flat_map(|layer| &mut layer.findings);
     findings.for_each(|finding| name_line(finding, &offline.files));
     match fix {

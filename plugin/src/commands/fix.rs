@@ -1,9 +1,9 @@
 //! `explain --fix`: prints or applies the first fix for each object.
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::explain::fix::{Action, Fix, Patch, edit};
-use gateway_shared::explain::report::{Report, Verdict};
-use gateway_shared::explain::words::list;
+use gateway_shared::reports::fix::{Action, Fix, Patch, edit};
+use gateway_shared::reports::report::{Report, Verdict};
+use gateway_shared::reports::words::list;
 use kube::api::{DynamicObject, GroupVersionKind, Patch as KubePatch, PatchParams, PostParams};
 use serde_json::{Value, json};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gateway_shared::explain::question::Kind;
+use gateway_shared::reports::question::Kind;
 use gateway_shared::trace::journey::{Journey, Propagation};
 
 use crate::args::output::{Document, Format};
@@ -121,7 +121,7 @@ fn print(journey: &Journey, followed: bool, format: Format, printer: &mut Printe
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::explain::report::Subject;
+    use gateway_shared::reports::report::Subject;
     use gateway_shared::trace::journey::Step;
 
     use super::*;

@@ -6,13 +6,13 @@ use std::path::PathBuf;
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::assumed;
-use gateway_shared::explain::facts::nameable::Nameable;
-use gateway_shared::explain::facts::sources::{Identity, Sources, remarks};
-use gateway_shared::explain::findings::CATALOGUE;
-use gateway_shared::explain::report::{Severity, Subject};
-use gateway_shared::explain::words::list;
 use gateway_shared::preview::preview;
 use gateway_shared::preview::report::{Change, FindingState, Judged, Migration, Preview};
+use gateway_shared::reports::facts::nameable::Nameable;
+use gateway_shared::reports::facts::sources::{Identity, Sources, remarks};
+use gateway_shared::reports::findings::CATALOGUE;
+use gateway_shared::reports::report::{Severity, Subject};
+use gateway_shared::reports::words::list;
 use gateway_shared::resources::{Resources, decode};
 
 use crate::args::output::Document;

@@ -1,7 +1,7 @@
 //! `proxies`: what each Envoy runs, and what it should run.
 
-use gateway_shared::explain::proxies::{Proxy, ProxyList, ProxyState};
 use gateway_shared::proto::v1::ProxiesRequest;
+use gateway_shared::reports::proxies::{Proxy, ProxyList, ProxyState};
 
 use super::watch::watch;
 use crate::args::output::{Document, Format};

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use gateway_shared::explain::extension_kind::{EXTENSION, is_typed, typed};
-use gateway_shared::explain::facts::Facts;
-use gateway_shared::explain::filter::{Filter, LabelTerm};
-use gateway_shared::explain::question::Kind;
-use gateway_shared::explain::report::Subject;
-use gateway_shared::explain::status::{self, Row, State, StatusList};
 use gateway_shared::proto::v1::{self as proto, StatusRequest};
+use gateway_shared::reports::extension_kind::{EXTENSION, is_typed, typed};
+use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::filter::{Filter, LabelTerm};
+use gateway_shared::reports::question::Kind;
+use gateway_shared::reports::report::Subject;
+use gateway_shared::reports::status::{self, Row, State, StatusList};
 
 use super::watch::watch;
 use crate::args::output::FailOn;

@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::explain::facts::Facts;
-use gateway_shared::explain::question::Kind;
 use gateway_shared::proto::v1::ClientTls;
+use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::question::Kind;
 use gateway_shared::trace::report::{Observed, Rating, Trace as Report};
 use gateway_shared::trace::request::Request;
 

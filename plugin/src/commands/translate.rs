@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gateway_shared::explain::facts::sources::Sources;
 use gateway_shared::extension_server::{Answers, Question};
-use gateway_shared::gatewayapi::fleets::fleet::{Fleet, GatewayContext};
-use gateway_shared::gatewayapi::status::object::{ObjectStatus, object_statuses};
-use gateway_shared::gatewayapi::status::policies::patched_status;
-use gateway_shared::gatewayapi::translate::Translation;
 use gateway_shared::infra::render::render;
 use gateway_shared::inspect::representation::representation;
 use gateway_shared::reading::read;
+use gateway_shared::reports::facts::sources::Sources;
+use gateway_shared::translate::fleets::fleet::{Fleet, GatewayContext};
+use gateway_shared::translate::status::object::{ObjectStatus, object_statuses};
+use gateway_shared::translate::status::policies::patched_status;
+use gateway_shared::translate::translate::Translation;
 use gateway_shared::xds::message::json::to_json;
 use gateway_shared::xds::table::{ResourceType, Table};
 use gateway_shared::{ir, pipeline, xds};

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::raw_object::RawKind;
 use gateway_shared::config::Config;
-use gateway_shared::explain::direct::reading::Unread;
-use gateway_shared::explain::direct::translation::decoded;
-use gateway_shared::gatewayapi::status::differences::{Difference, changed, difference};
 use gateway_shared::install::{InstallKind, Options};
 use gateway_shared::names::FLEET_LABELS;
+use gateway_shared::reports::direct::reading::Unread;
+use gateway_shared::reports::direct::translation::decoded;
+use gateway_shared::translate::status::differences::{Difference, changed, difference};
 use serde_json::Value;
 
 use super::downgrades;

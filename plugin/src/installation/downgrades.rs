@@ -2,14 +2,14 @@
 
 use gateway_shared::api::envoy_gateway::defaults::ENVOY_PROXY_IMAGE;
 use gateway_shared::api::kubernetes::metadata::Object as _;
-use gateway_shared::gatewayapi::fleets::fleet::Fleet;
-use gateway_shared::gatewayapi::status::differences::Difference;
-use gateway_shared::gatewayapi::status::subjects::{Subject, SubjectKind};
-use gateway_shared::gatewayapi::translate::{Cache, translate};
 use gateway_shared::infra::object::envoy_container;
 use gateway_shared::infra::render::render;
 use gateway_shared::names::{OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
 use gateway_shared::resources::Resources;
+use gateway_shared::translate::fleets::fleet::Fleet;
+use gateway_shared::translate::status::differences::Difference;
+use gateway_shared::translate::status::subjects::{Subject, SubjectKind};
+use gateway_shared::translate::translate::{Cache, translate};
 use serde_json::Value;
 
 use super::version::{Version, version};

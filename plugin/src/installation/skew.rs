@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use gateway_shared::api::kinds::ENVOY_GATEWAY;
-use gateway_shared::explain::proxies::is_made_for;
-use gateway_shared::explain::report::API_VERSION;
 use gateway_shared::names::ENVOY_VERSION;
+use gateway_shared::reports::proxies::is_made_for;
+use gateway_shared::reports::report::API_VERSION;
 use serde::Serialize;
 
 use crate::installation::gateway_api;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use comfy_table::Cell;
-use gateway_shared::explain::graph::{Graph, Node, Tier};
-use gateway_shared::explain::status::State;
+use gateway_shared::reports::graph::{Graph, Node, Tier};
+use gateway_shared::reports::status::State;
 
 use super::status::mark;
 use super::style::Style;

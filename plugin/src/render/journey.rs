@@ -86,7 +86,7 @@ fn duration(milliseconds: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::explain::report::Subject;
+    use gateway_shared::reports::report::Subject;
 
     use super::super::snapshots::{check, check_wide, documents};
     use super::*;

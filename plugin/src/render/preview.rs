@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use comfy_table::Cell;
-use gateway_shared::explain::checked::Different;
-use gateway_shared::explain::report::{Severity, Subject};
 use gateway_shared::preview::report::{
     Applied, Change, Ending, Field, FindingState, Judged, Migration, Preview, RequestChange, ResourceChange,
     StatusChange,
 };
+use gateway_shared::reports::checked::Different;
+use gateway_shared::reports::report::{Severity, Subject};
 
 use super::style::{Mark, Style, Tone};
 use super::table::{state as state_cell, table as rows};

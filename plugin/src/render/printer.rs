@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::Write;
 
-use gateway_shared::explain::report::Subject;
+use gateway_shared::reports::report::Subject;
 use serde::Serialize;
 
 use super::style::{Style, Tone};

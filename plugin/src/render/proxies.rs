@@ -1,8 +1,8 @@
 //! Renders proxies: one line each, or one line per resource type.
 
 use comfy_table::Cell;
-use gateway_shared::explain::proxies::{Proxy, ProxyList, ProxyState, ServedType};
-use gateway_shared::explain::words::{age, proxies};
+use gateway_shared::reports::proxies::{Proxy, ProxyList, ProxyState, ServedType};
+use gateway_shared::reports::words::{age, proxies};
 
 use super::style::{Mark, Style, Tone};
 use super::table::{state, table as rows};
@@ -118,7 +118,7 @@ fn sum(items: &[Proxy], style: &Style) -> String {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::explain::report::Subject;
+    use gateway_shared::reports::report::Subject;
 
     use super::super::snapshots::{check, check_wide, documents};
     use super::*;

@@ -2,11 +2,11 @@
 
 use std::fmt::Write as _;
 
-use gateway_shared::explain::report::{
+use gateway_shared::inspect::resources::leaves;
+use gateway_shared::reports::report::{
     Became, EffectivePolicy, Fact, Finding, Layer, Report, Severity, Subject, Verdict,
 };
-use gateway_shared::explain::words::list;
-use gateway_shared::inspect::resources::leaves;
+use gateway_shared::reports::words::list;
 
 use super::style::{Mark, Style, Tone};
 use super::text::{width, wrap};
@@ -175,8 +175,8 @@ fn push_line(text: &mut String, line: &str) {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::explain::findings;
-    use gateway_shared::explain::report::{Layer, LayerName, Subject};
+    use gateway_shared::reports::findings;
+    use gateway_shared::reports::report::{Layer, LayerName, Subject};
 
     use super::super::snapshots::{check, check_wide, documents};
     use super::*;

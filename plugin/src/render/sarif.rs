@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::explain::findings::{CATALOGUE, Definition};
-use gateway_shared::explain::report::{Finding, Severity};
 use gateway_shared::preview::report::{FindingState, Judged, Preview, Suppression};
+use gateway_shared::reports::findings::{CATALOGUE, Definition};
+use gateway_shared::reports::report::{Finding, Severity};
 use serde::Serialize;
 
 /// A log with one run.

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use comfy_table::Cell;
-use gateway_shared::explain::report::Subject;
-use gateway_shared::explain::status::{Row, State, StatusList};
+use gateway_shared::reports::report::Subject;
+use gateway_shared::reports::status::{Row, State, StatusList};
 
 use super::style::{Mark, Style, Tone};
 use super::table::{state as state_cell, table as rows};
@@ -111,7 +111,7 @@ fn sum(items: &[Row], style: &Style) -> String {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::explain::report::LayerName;
+    use gateway_shared::reports::report::LayerName;
 
     use super::super::snapshots::{check, check_wide, documents};
     use super::*;

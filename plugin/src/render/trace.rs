@@ -1,6 +1,6 @@
 //! Renders the trace of one request: one line per stage, and the final response.
 
-use gateway_shared::explain::report::{Severity, Subject, Verdict};
+use gateway_shared::reports::report::{Severity, Subject, Verdict};
 use gateway_shared::trace::report::{
     Backend, Considered, Flag, Logged, Observed, Rating, Response, ServedChain, Trace, Treatment,
 };

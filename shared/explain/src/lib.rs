@@ -1,4 +1,4 @@
-//! The whole translation as one call, and everything that reads its outcome for people.
+//! Everything that reads the output of the pipeline for people: reports, traces, previews and redaction.
 
 #[macro_use(serde_object)]
 extern crate gateway_api;
@@ -17,10 +17,9 @@ macro_rules! output_struct {
 }
 
 pub mod assumed;
-pub mod explain;
 mod grpc_status;
 pub mod inspect;
-pub mod pipeline;
 pub mod preview;
 pub mod redaction;
+pub mod reports;
 pub mod trace;

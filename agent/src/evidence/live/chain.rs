@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 use std::sync::LazyLock;
 
-use gateway_shared::explain::certificate::certificate;
-use gateway_shared::explain::report::Verdict;
+use gateway_shared::reports::certificate::certificate;
+use gateway_shared::reports::report::Verdict;
 use gateway_shared::trace::report::ServedChain;
 use gateway_shared::trace::request::Request;
 use tokio_rustls::rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};

@@ -7,12 +7,12 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use gateway_shared::explain::facts::concern::Clusters;
-use gateway_shared::explain::facts::evidence::{AdminFacts, InfraFacts, Known, ProxyFacts};
 use gateway_shared::inspect::admin::clusters::Statuses;
 use gateway_shared::inspect::admin::config_dump::{self, Dump, LISTENERS};
 use gateway_shared::names::fleet_object;
 use gateway_shared::pipeline::Outcome;
+use gateway_shared::reports::facts::concern::Clusters;
+use gateway_shared::reports::facts::evidence::{AdminFacts, InfraFacts, Known, ProxyFacts};
 use gateway_shared::status::live::{LiveAddress, LiveFleet, LiveFleets, LiveService, LiveWorkload};
 use gateway_shared::xds::table::ResourceType;
 use k8s_openapi::api::core::v1::Pod;

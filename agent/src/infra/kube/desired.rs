@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use gateway_shared::gatewayapi::fleets::classes::ClassDecision;
-use gateway_shared::gatewayapi::fleets::fleet::Fleet;
 use gateway_shared::infra::object::{InfraKind, InfraObject};
 use gateway_shared::infra::render::render;
 use gateway_shared::infra::settings::Settings;
 use gateway_shared::ir::infra::ProxyInfra;
+use gateway_shared::translate::fleets::classes::ClassDecision;
+use gateway_shared::translate::fleets::fleet::Fleet;
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 

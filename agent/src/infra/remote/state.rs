@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use gateway_shared::gatewayapi::translate::Translation;
 use gateway_shared::ir::infra::Infra;
+use gateway_shared::translate::translate::Translation;
 use tracing::{info, warn};
 
 use super::request;

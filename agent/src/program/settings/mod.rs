@@ -13,12 +13,12 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use gateway_shared::api::envoy_gateway::{EnvoyGateway, EnvoyGatewayAdminAddress};
 use gateway_shared::config::{Config, MODULE_PORT};
-use gateway_shared::gatewayapi::policies::cluster_settings::of_rate_limit_service;
 use gateway_shared::infra::rate_limit::{CONFIGURATION_PORT, check, render};
 use gateway_shared::install::API_PORT;
 use gateway_shared::install::values::DEFAULT_IMAGE;
 use gateway_shared::names::HOST_STATE;
 use gateway_shared::resources::decode::{self, DecodedConfig, Finding};
+use gateway_shared::translate::policies::cluster_settings::of_rate_limit_service;
 
 use self::logging::{log_format, log_level};
 pub use self::providers::HostSettings;

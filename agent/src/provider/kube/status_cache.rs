@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::explain::facts::stale::Observed;
+use gateway_shared::reports::facts::stale::Observed;
 use serde_json::Value;
 use tokio::sync::Notify;
 

@@ -1,13 +1,13 @@
 //! One reading of a cluster: its configuration and objects, and their translation.
 
 use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::explain::direct::reading::Unlisted;
-use gateway_shared::explain::direct::translation::translated;
-use gateway_shared::explain::facts::Facts;
-use gateway_shared::explain::facts::evidence::LiveEvidence;
-use gateway_shared::explain::facts::sources::Sources;
 use gateway_shared::install::CONFIG_MAP;
 use gateway_shared::pipeline::Outcome;
+use gateway_shared::reports::direct::reading::Unlisted;
+use gateway_shared::reports::direct::translation::translated;
+use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::facts::evidence::LiveEvidence;
+use gateway_shared::reports::facts::sources::Sources;
 use serde_json::Value;
 
 use crate::cluster::Cluster;

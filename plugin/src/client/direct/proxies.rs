@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::{Object as _, ObjectKey};
-use gateway_shared::explain::direct::presence::under_our_names;
-use gateway_shared::explain::direct::translation::key_of;
-use gateway_shared::explain::facts::evidence::{AdminFacts, Detached, InfraFacts, Known, ProxyFacts};
-use gateway_shared::explain::facts::requests::RuleId;
-use gateway_shared::gatewayapi::fleets::fleet::Fleet;
 use gateway_shared::inspect::admin::clusters::Statuses;
 use gateway_shared::inspect::admin::config_dump::{ALL_ROUTES, Dump, LISTENERS, WARMING_CLUSTERS, facts};
 use gateway_shared::names::{FLEET_COMPONENT, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
+use gateway_shared::reports::direct::presence::under_our_names;
+use gateway_shared::reports::direct::translation::key_of;
+use gateway_shared::reports::facts::evidence::{AdminFacts, Detached, InfraFacts, Known, ProxyFacts};
+use gateway_shared::reports::facts::requests::RuleId;
+use gateway_shared::translate::fleets::fleet::Fleet;
 use gateway_shared::xds::table::Table;
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::body::Bytes;
@@ -213,7 +213,7 @@ async fn get(sender: &mut SendRequest<Empty<Bytes>>, path: &str) -> Result<Strin
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::explain::facts::evidence::{EndpointCount, EndpointFailure};
+    use gateway_shared::reports::facts::evidence::{EndpointCount, EndpointFailure};
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
     use super::*;

@@ -1,9 +1,9 @@
 //! `ir`: the intermediate representation, from a running agent or translated from files.
 
-use gateway_shared::explain::facts::Facts;
 use gateway_shared::inspect::representation::representation;
 use gateway_shared::proto::v1::RepresentationRequest;
 use gateway_shared::redaction;
+use gateway_shared::reports::facts::Facts;
 use serde_json::Value;
 
 use super::fleets_of;

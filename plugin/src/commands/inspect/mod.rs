@@ -9,10 +9,10 @@ pub mod stats;
 
 use std::sync::Arc;
 
-use gateway_shared::explain::facts::Facts;
-use gateway_shared::explain::proxies::Gateways;
 use gateway_shared::inspect::resources::ResourceList;
 use gateway_shared::proto::v1::{ProxiesRequest, Target};
+use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::proxies::Gateways;
 
 use crate::args::selection::{Scope, targets};
 use crate::client::Live;

@@ -1,8 +1,8 @@
 //! `snapshot`: the resources served to proxies, with their versions, from a running agent or from files.
 
-use gateway_shared::explain::facts::Facts;
 use gateway_shared::inspect::resources::{ResourceList, served};
 use gateway_shared::proto::v1::ResourcesRequest;
+use gateway_shared::reports::facts::Facts;
 use gateway_shared::xds::table::ResourceType;
 
 use super::fleets_of;

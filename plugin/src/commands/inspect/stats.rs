@@ -4,10 +4,10 @@ use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
-use gateway_shared::explain::report::Subject;
-use gateway_shared::explain::status::Row;
 use gateway_shared::inspect::traffic::{Sample, Traffic};
 use gateway_shared::proto::v1::Target;
+use gateway_shared::reports::report::Subject;
+use gateway_shared::reports::status::Row;
 
 use super::target;
 use crate::args::inspect::stats::Stats;

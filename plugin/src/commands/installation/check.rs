@@ -1,7 +1,7 @@
 //! `check`: whether an installation is healthy, or whether an install or upgrade would succeed.
 
-use gateway_shared::explain::proxies::ProxyList;
 use gateway_shared::proto::v1::{ProxiesRequest, StatusRequest, VersionResponse};
+use gateway_shared::reports::proxies::ProxyList;
 
 use super::install::{Mode, Prepared};
 use crate::args::installation::check::Check as Asked;

@@ -1,10 +1,10 @@
 //! `graph`: the dependencies between objects, as a tree, an SVG picture, Mermaid or DOT.
 
-use gateway_shared::explain::facts::Facts;
-use gateway_shared::explain::graph::{Graph as Drawn, Node, picture};
-use gateway_shared::explain::report::LayerName;
-use gateway_shared::explain::status::State;
 use gateway_shared::proto::v1::GraphRequest;
+use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::graph::{Graph as Drawn, Node, picture};
+use gateway_shared::reports::report::LayerName;
+use gateway_shared::reports::status::State;
 
 use crate::args::output::Document;
 use crate::args::visual::graph::{Drawing, Graph};

@@ -6,8 +6,8 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 
-use gateway_shared::explain::question::{Kind, Question};
-use gateway_shared::explain::report::{Finding, LayerName, Report, Severity};
+use gateway_shared::reports::question::{Kind, Question};
+use gateway_shared::reports::report::{Finding, LayerName, Report, Severity};
 use serde::Deserialize as _;
 use serde_yaml::Value;
 

@@ -1,9 +1,9 @@
 //! Decides from an object's report whether `wait` is done, continues or fails.
 
-use gateway_shared::explain::findings::{self, Definition};
-use gateway_shared::explain::question::Question;
-use gateway_shared::explain::report::{Finding, Layer, LayerName, Report, Severity};
-use gateway_shared::explain::status::{State, state_of};
+use gateway_shared::reports::findings::{self, Definition};
+use gateway_shared::reports::question::Question;
+use gateway_shared::reports::report::{Finding, Layer, LayerName, Report, Severity};
+use gateway_shared::reports::status::{State, state_of};
 
 use crate::args::output::FailOn;
 use crate::args::wait::Goal;
@@ -133,8 +133,8 @@ fn passes(layer: &Layer) -> bool {
 
 #[cfg(test)]
 pub(super) mod tests {
-    use gateway_shared::explain::question::Kind;
-    use gateway_shared::explain::report::{Subject, Verdict};
+    use gateway_shared::reports::question::Kind;
+    use gateway_shared::reports::report::{Subject, Verdict};
 
     use super::*;
 

@@ -11,10 +11,10 @@ pub mod server;
 mod upgrade;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::explain::checked::{Checked, CheckedState, Different, InstallationCheck};
-use gateway_shared::explain::report::{API_VERSION, Subject};
-use gateway_shared::gatewayapi::status::differences::Difference;
 use gateway_shared::install::{InstallObject, Options};
+use gateway_shared::reports::checked::{Checked, CheckedState, Different, InstallationCheck};
+use gateway_shared::reports::report::{API_VERSION, Subject};
+use gateway_shared::translate::status::differences::Difference;
 
 pub use super::differences::Differences;
 use super::facts::Facts;

@@ -1,10 +1,10 @@
 //! The health checks of a running installation. Each failure may be the cause of those that follow.
 
-use gateway_shared::explain::proxies::{Proxy, ProxyList, ProxyState};
-use gateway_shared::explain::report::LayerName;
-use gateway_shared::explain::status::{Row, State};
-use gateway_shared::explain::words::{age, proxies};
 use gateway_shared::install::{InstallKind, InstallObject, Validity};
+use gateway_shared::reports::proxies::{Proxy, ProxyList, ProxyState};
+use gateway_shared::reports::report::LayerName;
+use gateway_shared::reports::status::{Row, State};
+use gateway_shared::reports::words::{age, proxies};
 use serde_json::Value;
 
 use super::{Check, Plan};

@@ -468,8 +468,8 @@ fn the_channel_that_is_installed_is_advised_and_no_other_forced() {
 fn what_would_be_closed_has_to_be_accepted() {
     use gateway_shared::api::kubernetes::metadata::ObjectKey;
     use gateway_shared::api::raw_object::RawKind;
-    use gateway_shared::gatewayapi::status::differences::Difference;
-    use gateway_shared::gatewayapi::status::subjects::{Subject, SubjectKind};
+    use gateway_shared::translate::status::differences::Difference;
+    use gateway_shared::translate::status::subjects::{Subject, SubjectKind};
 
     let object = Subject::new(SubjectKind::Raw(RawKind::SecurityPolicy), ObjectKey::new("shop", "keys"));
     let mut facts = empty();

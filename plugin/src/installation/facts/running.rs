@@ -3,9 +3,9 @@
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::{ObjectKey, Timestamp};
-use gateway_shared::explain::proxies::ProxyList;
 use gateway_shared::install::{InstallKind, NAME, SECRETS, Validity, validity};
 use gateway_shared::reading::read;
+use gateway_shared::reports::proxies::ProxyList;
 use gateway_shared::resources::decode;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::Pod;

@@ -1,8 +1,8 @@
 //! Renders the log levels of proxies, one line per proxy.
 
 use comfy_table::Cell;
-use gateway_shared::explain::words::age;
 use gateway_shared::inspect::levels::{LogLevelList, ProxyLevels};
+use gateway_shared::reports::words::age;
 
 use super::resources::silent;
 use crate::render::style::Style;

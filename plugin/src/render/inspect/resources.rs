@@ -2,11 +2,11 @@
 
 use comfy_table::Cell;
 use gateway_shared::api::kubernetes::metadata::Timestamp;
-use gateway_shared::explain::certificate::Certificate;
-use gateway_shared::explain::words::proxies;
 use gateway_shared::inspect::parts::Part;
 use gateway_shared::inspect::resources::{Difference, Held, HeldState, ResourceList, leaves};
 use gateway_shared::inspect::traffic::Silent;
+use gateway_shared::reports::certificate::Certificate;
+use gateway_shared::reports::words::proxies;
 use serde_json::Value;
 
 use crate::args::inspect::config::Resource;

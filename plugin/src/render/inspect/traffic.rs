@@ -122,9 +122,9 @@ fn chart(counts: &[u64], style: &Style) -> String {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::explain::report::Subject;
-    use gateway_shared::explain::status::State;
     use gateway_shared::inspect::traffic::Silent;
+    use gateway_shared::reports::report::Subject;
+    use gateway_shared::reports::status::State;
 
     use super::*;
     use crate::render::snapshots::{check, check_wide, documents};

@@ -9,10 +9,10 @@ use gateway_xds::table::{ResourceType, Table};
 use prost::Message as _;
 
 use super::traffic::{Counts, Place, Series, Unit};
-use crate::explain::facts::Facts;
-use crate::explain::facts::localities::{Locality, localities};
-use crate::explain::facts::provenance::origin;
-use crate::explain::report::Subject;
+use crate::reports::facts::Facts;
+use crate::reports::facts::localities::{Locality, localities};
+use crate::reports::facts::provenance::origin;
+use crate::reports::report::Subject;
 
 /// The statistics of one Envoy, by Envoy's own names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -150,8 +150,8 @@ mod tests {
     use gateway_resources::decode;
 
     use super::*;
-    use crate::explain::facts::sources::Sources;
-    use crate::pipeline;
+    use crate::reports::facts::sources::Sources;
+    use gateway_pipeline as pipeline;
 
     const MANIFESTS: &str = "\
 apiVersion: gateway.networking.k8s.io/v1

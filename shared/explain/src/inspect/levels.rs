@@ -6,7 +6,7 @@ use gateway_infra::LogLevels;
 use serde::{Deserialize, Serialize};
 
 use super::traffic::Silent;
-use crate::explain::report::API_VERSION;
+use crate::reports::report::API_VERSION;
 
 /// Envoy's log levels, most verbose first.
 pub const LEVELS: [&str; 7] = ["trace", "debug", "info", "warning", "error", "critical", "off"];

@@ -15,12 +15,12 @@ use gateway_xds::plain_name;
 use gateway_xds::table::{Resource, ResourceType};
 use prost::Message as _;
 
-use crate::explain::certificate::{Certificate, in_pem};
-use crate::explain::facts::Facts;
-use crate::explain::facts::index::{route_configurations, tcp_clusters, udp_clusters};
-use crate::explain::facts::localities::named_in;
-use crate::explain::facts::provenance::origin;
-use crate::explain::report::Subject;
+use crate::reports::certificate::{Certificate, in_pem};
+use crate::reports::facts::Facts;
+use crate::reports::facts::index::{route_configurations, tcp_clusters, udp_clusters};
+use crate::reports::facts::localities::named_in;
+use crate::reports::facts::provenance::origin;
+use crate::reports::report::Subject;
 use crate::trace::backend::{address, in_text};
 use crate::trace::matching::in_words;
 
@@ -196,8 +196,8 @@ mod tests {
     use rcgen::{CertificateParams, KeyPair};
 
     use super::*;
-    use crate::explain::facts::sources::Sources;
-    use crate::pipeline::Outcome;
+    use crate::reports::facts::sources::Sources;
+    use gateway_pipeline::Outcome;
 
     #[test]
     fn a_certificate_is_told_and_its_key_is_not() {

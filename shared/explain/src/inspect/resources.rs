@@ -11,12 +11,12 @@ use serde_json::Value;
 
 use super::parts::{Part, parts};
 use super::traffic::Silent;
-use crate::explain::facts::Facts;
-use crate::explain::facts::localities::localities;
-use crate::explain::facts::provenance::origin;
-use crate::explain::report::{API_VERSION, Subject};
-use crate::explain::traffic::services::of_policies;
 use crate::redaction;
+use crate::reports::facts::Facts;
+use crate::reports::facts::localities::localities;
+use crate::reports::facts::provenance::origin;
+use crate::reports::report::{API_VERSION, Subject};
+use crate::reports::traffic::services::of_policies;
 
 /// The maximum number of differences reported per resource.
 const DIFFERENCES: usize = 20;
@@ -338,8 +338,8 @@ mod tests {
     use prost::Message as _;
 
     use super::*;
-    use crate::explain::facts::sources::Sources;
-    use crate::pipeline::Outcome;
+    use crate::reports::facts::sources::Sources;
+    use gateway_pipeline::Outcome;
 
     fn cluster(name: &str, stat_name: &str) -> Resource {
         let cluster = Cluster { name: name.to_owned(), alt_stat_name: stat_name.to_owned(), ..Cluster::default() };

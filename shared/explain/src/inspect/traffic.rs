@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::explain::report::{API_VERSION, LayerName, Subject};
-use crate::explain::status::{Row, State};
+use crate::reports::report::{API_VERSION, LayerName, Subject};
+use crate::reports::status::{Row, State};
 
 /// The proxies' counters since each started. Two samples make a [`Traffic`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use gateway_api::kubernetes::metadata::ObjectKey;
 
 use super::report::{FindingState, Judged, RequestChange, SUPPRESS, Suppression, sort};
-use crate::explain::facts::{Facts, concern};
-use crate::explain::filter::Filter;
-use crate::explain::findings::LOSES_AUTHENTICATION;
-use crate::explain::layers;
-use crate::explain::question::Kind;
-use crate::explain::report::{Finding, Severity};
+use crate::reports::facts::{Facts, concern};
+use crate::reports::filter::Filter;
+use crate::reports::findings::LOSES_AUTHENTICATION;
+use crate::reports::layers;
+use crate::reports::question::Kind;
+use crate::reports::report::{Finding, Severity};
 
 /// What makes two findings the same: code, object, field and cause.
 type Identity = (String, String, String, Option<String>, String);

@@ -16,10 +16,10 @@ use gateway_resources::Resources;
 use overlay::Overlay;
 use report::Preview;
 
-use crate::explain::facts::Facts;
-use crate::explain::facts::nameable::Nameable;
-use crate::explain::facts::sources::Sources;
-use crate::pipeline::{self, Outcome};
+use crate::reports::facts::Facts;
+use crate::reports::facts::nameable::Nameable;
+use crate::reports::facts::sources::Sources;
+use gateway_pipeline::{self as pipeline, Outcome};
 
 /// Previews applying `objects` on top of `before`. Suggestions only name `nameable` objects.
 ///

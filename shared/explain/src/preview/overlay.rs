@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 
 use super::report::{Applied, Change, Field};
 use crate::assumed::endpoint;
-use crate::explain::report::Subject;
+use crate::reports::report::Subject;
 
 /// The objects after the manifests are applied.
 pub(super) struct Overlay {

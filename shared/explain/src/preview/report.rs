@@ -1,7 +1,7 @@
 //! The effect of applying manifests, as data: what `-o json` prints, and what the tables render.
 
-use crate::explain::checked::Different;
-use crate::explain::report::{API_VERSION, Finding, Severity, Source, Subject};
+use crate::reports::checked::Different;
+use crate::reports::report::{API_VERSION, Finding, Severity, Source, Subject};
 use crate::trace::request::Request;
 
 /// The effect that applying manifests would have.

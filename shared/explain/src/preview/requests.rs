@@ -11,8 +11,8 @@ use gateway_ir::route::string_match::StringMatch;
 use gateway_translate::decision::{ParentOutcome, RouteFragment};
 
 use super::report::{Ending, RequestChange};
-use crate::explain::facts::Facts;
-use crate::explain::report::Subject;
+use crate::reports::facts::Facts;
+use crate::reports::report::Subject;
 use crate::trace::filters::owner::kind_of;
 use crate::trace::predict;
 use crate::trace::report::Trace;

@@ -10,8 +10,8 @@ use gateway_xds::table::{Change as Difference, Resource, ResourceType, Table};
 use rustc_hash::FxHashSet;
 
 use super::report::{Change, Field, ResourceChange};
-use crate::pipeline::Outcome;
 use crate::redaction;
+use gateway_pipeline::Outcome;
 
 /// The resources that differ, by fleet.
 pub(super) fn changes(was: &Outcome, will: &Outcome) -> Vec<ResourceChange> {

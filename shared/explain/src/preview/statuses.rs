@@ -5,7 +5,7 @@ use gateway_translate::status::differences::{FlatCondition, told};
 use gateway_translate::status::object::{HeldFleets, Statuses};
 
 use super::report::StatusChange;
-use crate::explain::facts::Facts;
+use crate::reports::facts::Facts;
 
 /// The conditions that differ, by object.
 pub(super) fn changes(was: &Facts<'_>, will: &Facts<'_>, config: &Config) -> Vec<StatusChange> {

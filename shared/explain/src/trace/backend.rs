@@ -17,10 +17,10 @@ use prost::Message as _;
 
 use super::report::Backend;
 use crate::assumed::ASSUMED_ADDRESS;
-use crate::explain::facts::Facts;
-use crate::explain::facts::evidence::{AdminFacts, EndpointFailure, FailingEndpoint, Known};
-use crate::explain::facts::localities::named_in;
-use crate::explain::layers::endpoints::{ailing, in_words};
+use crate::reports::facts::Facts;
+use crate::reports::facts::evidence::{AdminFacts, EndpointFailure, FailingEndpoint, Known};
+use crate::reports::facts::localities::named_in;
+use crate::reports::layers::endpoints::{ailing, in_words};
 
 /// The backends behind the cluster `name`, which gets `percent` of the requests. With `counts`, Envoy's counters of
 /// failures decide whether they work.
@@ -215,9 +215,9 @@ mod tests {
     use gateway_xds::table::Resource;
 
     use super::*;
-    use crate::explain::facts::evidence::{EndpointCount, FleetEvidence, LiveEvidence, ProxyFacts};
-    use crate::explain::facts::sources::Sources;
-    use crate::pipeline::Outcome;
+    use crate::reports::facts::evidence::{EndpointCount, FleetEvidence, LiveEvidence, ProxyFacts};
+    use crate::reports::facts::sources::Sources;
+    use gateway_pipeline::Outcome;
 
     /// Three endpoints, as far as they are asked for.
     const ADDRESSES: [&str; 3] = ["10.1.0.1", "10.1.0.2", "fd00::3"];

@@ -6,14 +6,14 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_translate::engine::assembly::RouteId;
 
 use super::report::{Answer, Trace};
-use crate::explain::facts::Facts;
-use crate::explain::facts::traffic::Symptom;
-use crate::explain::findings::{LISTENER_WARMING, NO_HEALTHY_ENDPOINT, NOT_RECOVERED, USELESS_REDIRECT};
-use crate::explain::narrowed;
-use crate::explain::question::Kind;
-use crate::explain::report::{Finding, Layer, LayerName, Severity, Subject, Verdict};
-use crate::explain::traffic::findings::symptoms;
-use crate::explain::traffic::rule::Rule;
+use crate::reports::facts::Facts;
+use crate::reports::facts::traffic::Symptom;
+use crate::reports::findings::{LISTENER_WARMING, NO_HEALTHY_ENDPOINT, NOT_RECOVERED, USELESS_REDIRECT};
+use crate::reports::narrowed;
+use crate::reports::question::Kind;
+use crate::reports::report::{Finding, Layer, LayerName, Severity, Subject, Verdict};
+use crate::reports::traffic::findings::symptoms;
+use crate::reports::traffic::rule::Rule;
 
 /// `trace` with the cause and the fixes of `finding`.
 pub(super) fn with(finding: &Finding, trace: Trace) -> Trace {

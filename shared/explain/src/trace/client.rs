@@ -15,7 +15,7 @@ use prost::Message as _;
 
 use super::request::Request;
 use super::text::fits;
-use crate::explain::traffic::request_headers::DEFAULT_KIB;
+use crate::reports::traffic::request_headers::DEFAULT_KIB;
 
 const FORWARDED_FOR: &str = "x-forwarded-for";
 const FORWARDED_PROTO: &str = "x-forwarded-proto";

@@ -14,7 +14,7 @@ use prost::Message as _;
 
 use super::report::{Requirement, RequirementKind, Trace};
 use super::request::{self, Request};
-use crate::explain::facts::index::{tcp_clusters, udp_clusters};
+use crate::reports::facts::index::{tcp_clusters, udp_clusters};
 
 /// The listener and filter chain that handle a connection.
 #[derive(Debug)]

@@ -4,13 +4,13 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 
 use super::report::{Answer, Trace};
-use crate::explain::explain;
-use crate::explain::facts::Facts;
-use crate::explain::filter::Filter;
-use crate::explain::findings::{CONTROLLER_REFUSES, STATUS_DIFFERS};
-use crate::explain::question::{Kind, Question};
-use crate::explain::report::{Finding, Layer, LayerName, Subject, Verdict};
-use crate::explain::status::status;
+use crate::reports::explain;
+use crate::reports::facts::Facts;
+use crate::reports::filter::Filter;
+use crate::reports::findings::{CONTROLLER_REFUSES, STATUS_DIFFERS};
+use crate::reports::question::{Kind, Question};
+use crate::reports::report::{Finding, Layer, LayerName, Subject, Verdict};
+use crate::reports::status::status;
 
 /// `trace`, without an answer that may only be the effect of unread objects or of a difference between the controllers,
 /// and the reason why the proxies don't confirm it.

@@ -8,8 +8,8 @@ use gateway_ir::listener::CoreListenerDetails;
 use gateway_ir::xds::Xds;
 
 use super::request::{Protocol, Request};
-use crate::explain::facts::Facts;
-use crate::explain::facts::evidence::Known;
+use crate::reports::facts::Facts;
+use crate::reports::facts::evidence::Known;
 
 /// Where a request arrives.
 #[derive(Clone, Debug)]

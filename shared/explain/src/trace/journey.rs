@@ -7,10 +7,10 @@ use gateway_xds::table::ResourceType;
 use serde::{Deserialize, Serialize};
 
 use super::serving::{Looks, Progress, Publication};
-use crate::explain::facts::concern::Concern;
-use crate::explain::facts::evidence::{FleetEvidence, Known, LiveEvidence, ProxyFacts, ResponseTiming};
-use crate::explain::report::{API_VERSION, Subject};
-use crate::explain::words::proxies;
+use crate::reports::facts::concern::Concern;
+use crate::reports::facts::evidence::{FleetEvidence, Known, LiveEvidence, ProxyFacts, ResponseTiming};
+use crate::reports::report::{API_VERSION, Subject};
+use crate::reports::words::proxies;
 
 /// How the latest changes to one object propagated. Times are milliseconds since 1970.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -237,7 +237,7 @@ fn last(reached: &[Reached], when: impl Fn(&Reached) -> Option<u64>) -> (Option<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::explain::facts::evidence::{Delivery, Rejection};
+    use crate::reports::facts::evidence::{Delivery, Rejection};
 
     /// What is published in these tests.
     const VERSION: &str = "8c1f";

@@ -7,8 +7,8 @@ use super::entry::Entry;
 use super::report::{Considered, Trace};
 use super::request::Protocol;
 use super::{backend, cause, filters};
-use crate::explain::facts::Facts;
-use crate::explain::facts::provenance::origin;
+use crate::reports::facts::Facts;
+use crate::reports::facts::provenance::origin;
 
 /// The IR name and the authorization rules of the route behind the filter chain `chain`, or behind a UDP listener.
 fn route<'f>(

@@ -43,12 +43,12 @@ use prost::Message as _;
 use report::{Answer, Considered, Sent, Trace};
 use request::Request;
 
-use crate::explain::facts::Facts;
-use crate::explain::facts::evidence::InfraFacts;
-use crate::explain::facts::provenance::origin;
-use crate::explain::fix::Fix;
-use crate::explain::traffic::rule::Rule;
-use crate::explain::words::{count, list};
+use crate::reports::facts::Facts;
+use crate::reports::facts::evidence::InfraFacts;
+use crate::reports::facts::provenance::origin;
+use crate::reports::fix::Fix;
+use crate::reports::traffic::rule::Rule;
+use crate::reports::words::{count, list};
 
 /// The limit on non-matching routes that are listed: a host can have thousands.
 const CONSIDERED: usize = 100;

@@ -2,8 +2,8 @@
 
 use super::client::Refused;
 use super::request::Request;
-use crate::explain::fix::Fix;
-use crate::explain::report::{API_VERSION, Finding, Severity, Source, Subject, Verdict};
+use crate::reports::fix::Fix;
+use crate::reports::report::{API_VERSION, Finding, Severity, Source, Subject, Verdict};
 
 /// Where one request goes, and what answers it.
 #[apply(output_struct!)]

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use gateway_xds::rate_limit_service::CLUSTER;
 use gateway_xds::table::ResourceType;
 
-use crate::explain::facts::concern::{Clusters, Concern};
-use crate::explain::facts::evidence::{AdminFacts, Known, LiveEvidence};
-use crate::explain::words::{count, proxies};
+use crate::reports::facts::concern::{Clusters, Concern};
+use crate::reports::facts::evidence::{AdminFacts, Known, LiveEvidence};
+use crate::reports::words::{count, proxies};
 
 /// A snapshot that differed from the one before.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -127,7 +127,7 @@ impl Look<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::explain::facts::evidence::{FleetEvidence, ProxyFacts, Requests};
+    use crate::reports::facts::evidence::{FleetEvidence, ProxyFacts, Requests};
 
     fn of(admin: AdminFacts) -> (Progress, Progress) {
         let proxy = ProxyFacts {

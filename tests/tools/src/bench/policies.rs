@@ -5,10 +5,10 @@
 use std::time::Duration;
 
 use gateway_shared::config::Config;
-use gateway_shared::gatewayapi::status::object::{HeldFleets, Statuses, object_statuses};
 use gateway_shared::ir::served::Served;
 use gateway_shared::pipeline::{Cache, Outcome};
 use gateway_shared::resources::Resources;
+use gateway_shared::translate::status::object::{HeldFleets, Statuses, object_statuses};
 
 use super::{cpu, median, millis, object, route, service, slice, timed};
 

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use gateway_shared::api::kubernetes::metadata::Object as _;
-use gateway_shared::explain::explain;
-use gateway_shared::explain::facts::Facts;
-use gateway_shared::explain::facts::sources::Sources;
-use gateway_shared::explain::filter::Filter;
-use gateway_shared::explain::question::{Kind, Question};
-use gateway_shared::explain::status::status;
 use gateway_shared::pipeline::{self, Outcome};
+use gateway_shared::reports::explain;
+use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::facts::sources::Sources;
+use gateway_shared::reports::filter::Filter;
+use gateway_shared::reports::question::{Kind, Question};
+use gateway_shared::reports::status::status;
 use gateway_shared::trace::request::Request;
 use gateway_shared::trace::trace;
 use gateway_shared::xds::table::{Change, ResourceType};

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use gateway_shared::api::gateway_api::gateway_class::GatewayClass;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::gatewayapi::fleets::fleet::Fleet;
-use gateway_shared::gatewayapi::translate::Translation;
 use gateway_shared::infra::object::InfraKind;
 use gateway_shared::status::live::LiveFleets;
+use gateway_shared::translate::fleets::fleet::Fleet;
+use gateway_shared::translate::translate::Translation;
 
 use super::covers;
 use super::desired::{Surroundings, Wanted, wanted};

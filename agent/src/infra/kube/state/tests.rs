@@ -10,10 +10,10 @@ use gateway_shared::api::envoy_proxy::EnvoyProxy;
 use gateway_shared::api::gateway_api::gateway::Gateway;
 use gateway_shared::api::gateway_api::gateway_class::GatewayClass;
 use gateway_shared::config::Config;
-use gateway_shared::gatewayapi::translate::{self, translate};
 use gateway_shared::infra::object::InfraKind;
 use gateway_shared::infra::settings::Settings;
 use gateway_shared::resources::Resources;
+use gateway_shared::translate::translate::{self, translate};
 use serde_json::json;
 
 use crate::infra::kube::desired::Surroundings;

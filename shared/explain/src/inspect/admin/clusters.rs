@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::explain::facts::evidence::{EndpointCount, EndpointFailure, FailingEndpoint};
 use crate::inspect::traffic;
+use crate::reports::facts::evidence::{EndpointCount, EndpointFailure, FailingEndpoint};
 
 /// What one Envoy counted for one endpoint.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::clusters::Statuses;
-use crate::explain::facts::evidence::{AdminFacts, Requests};
+use crate::reports::facts::evidence::{AdminFacts, Requests};
 
 /// The names and states of the listeners.
 pub const LISTENERS: &str =

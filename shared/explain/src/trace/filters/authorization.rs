@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::effect::Effect;
 use super::token::strings;
-use crate::explain::words::list;
+use crate::reports::words::list;
 use crate::trace::client::holds;
 use crate::trace::report::Treatment;
 use crate::trace::request::Request;

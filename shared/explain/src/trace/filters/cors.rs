@@ -2,8 +2,8 @@
 
 use envoy_types::pb::envoy::extensions::filters::http::cors::v3::CorsPolicy;
 
-use crate::explain::findings::PREFLIGHT_REFUSED;
-use crate::explain::words::list;
+use crate::reports::findings::PREFLIGHT_REFUSED;
+use crate::reports::words::list;
 use crate::trace::request::Request;
 use crate::trace::text::fits;
 

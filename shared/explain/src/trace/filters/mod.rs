@@ -49,7 +49,7 @@ use self::effect::Effect;
 use super::matching::header_miss;
 use super::report::Treatment;
 use super::request::Request;
-use crate::explain::traffic::rule::Rule;
+use crate::reports::traffic::rule::Rule;
 
 /// The result of running the filter chain.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -4,8 +4,8 @@ use gateway_api::raw_object::RawKind::{
     self, BackendTrafficPolicy, ClientTrafficPolicy, EnvoyExtensionPolicy, SecurityPolicy,
 };
 
-use crate::explain::report::Subject;
-use crate::explain::traffic::rule::Rule;
+use crate::reports::report::Subject;
+use crate::reports::traffic::rule::Rule;
 
 /// Each kind of filter with a policy field that adds it.
 const FIELDS: &[(&str, RawKind, &str)] = &[

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::credentials::passes_by_token;
 use super::effect::Effect;
-use crate::explain::words::list;
+use crate::reports::words::list;
 use crate::trace::request::Request;
 
 /// The clock skew that Envoy allows, in seconds.

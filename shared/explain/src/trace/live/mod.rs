@@ -8,11 +8,11 @@ pub use self::result::{ProbeResult, ProxyResult, Reply};
 pub use self::target::{Probe, Target, target};
 use super::report::{Considered, Flag, Logged, Observed, Rating, Response, Trace};
 use super::{Traffic, cause, traced, with_redirects};
-use crate::explain::facts::Facts;
-use crate::explain::facts::provenance::origin;
-use crate::explain::report::{Finding, Severity, Subject};
-use crate::explain::traffic::findings::of_request;
-use crate::explain::traffic::rule::Rule;
+use crate::reports::facts::Facts;
+use crate::reports::facts::provenance::origin;
+use crate::reports::report::{Finding, Severity, Subject};
+use crate::reports::traffic::findings::of_request;
+use crate::reports::traffic::rule::Rule;
 use crate::trace::live::access_log::Entry;
 use crate::trace::live::flags::{Behind, meaning};
 

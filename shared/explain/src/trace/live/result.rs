@@ -1,8 +1,8 @@
 //! What a proxy did with a live probe, and the failures that its HTTP status doesn't show.
 
 use super::access_log::Entry;
-use crate::explain::findings::{CHAIN_INCOMPLETE, CONNECTIONS_FAIL, GRPC_ERROR, NO_REPLY, WRONG_PROTOCOL};
-use crate::explain::report::Verdict;
+use crate::reports::findings::{CHAIN_INCOMPLETE, CONNECTIONS_FAIL, GRPC_ERROR, NO_REPLY, WRONG_PROTOCOL};
+use crate::reports::report::Verdict;
 use crate::trace::filters::{PREFLIGHT_FIX, rejected_preflight};
 use crate::trace::report::{RequirementKind, Response, ServedChain, Trace};
 use crate::trace::request::{Protocol, Request};

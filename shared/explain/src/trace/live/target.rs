@@ -7,8 +7,8 @@ use http::uri::{Authority, PathAndQuery};
 use http::{HeaderName, HeaderValue};
 
 use super::access_log::AccessLog;
-use crate::explain::facts::Facts;
-use crate::explain::facts::counters::stat_name;
+use crate::reports::facts::Facts;
+use crate::reports::facts::counters::stat_name;
 use crate::trace::connection::{self, Closed, Handler};
 use crate::trace::entry::{self, Found};
 use crate::trace::report::RequirementKind;

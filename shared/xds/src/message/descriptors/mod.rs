@@ -1,4 +1,4 @@
-//! Checked-in descriptors of Envoy's messages. `tests/tests/integration/envoy_descriptors` generates them from the `envoy-types`
+//! Checked-in descriptors of Envoy's messages. `tests/integration/envoy_descriptors` generates them from the `envoy-types`
 //! package and checks that they are current. Envoy's definitions are under the Apache License 2.0, as this project is.
 
 use std::io::Read as _;

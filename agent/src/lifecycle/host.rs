@@ -1,0 +1,114 @@
+//! Connects the agent to the Envoys that it runs in standalone mode.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use gateway_shared::api::envoy_gateway::behavior::Conventions;
+use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_shared::names::ENVOY_VERSION;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+use tracing::warn;
+
+use crate::infra::host::plan::plan;
+use crate::infra::host::{Desired, Host, HostConfig, HostStatus, envoy_binary};
+use crate::metrics::Metrics;
+use crate::program::settings::HostSettings;
+use crate::translation::Translated;
+
+pub(super) fn start(settings: &HostSettings, guard_program: PathBuf) -> anyhow::Result<Host> {
+    let HostSettings { state_dir, envoy_binary, grace, drain_timeout: _ } = settings;
+    let envoy = envoy_binary::find(envoy_binary.as_deref(), std::env::var_os("PATH").as_deref())?;
+    if !gateway_shared::reports::proxies::is_made_for(&envoy.version) {
+        warn!(
+            version = envoy.version,
+            "the configuration is generated for Envoy {ENVOY_VERSION}; this Envoy version may reject parts of it"
+        );
+    }
+    Host::start(HostConfig { state_dir: state_dir.clone(), envoy, guard_program, grace: *grace })
+}
+
+pub(super) async fn count_envoys(mut status: watch::Receiver<HostStatus>, metrics: Metrics, stop: CancellationToken) {
+    loop {
+        let (running, ready) = {
+            let status = status.borrow_and_update();
+            let instances = || status.fleets.values().flat_map(|fleet| fleet.values());
+            (
+                instances().filter(|instance| instance.state.pid.is_some()).count(),
+                instances().filter(|instance| instance.ready).count(),
+            )
+        };
+        metrics.envoys(running, ready);
+        tokio::select! {
+            () = stop.cancelled() => return,
+            changed = status.changed() => if changed.is_err() { return },
+        }
+    }
+}
+
+/// The Envoys that should run for a translation.
+pub(super) fn desired(translated: &Translated, xds: Option<SocketAddr>, drain_timeout: Duration) -> Desired {
+    let Translated { outcome, loaded, at: _, trace: _ } = translated;
+    // Only the binary counts here: the proxies that it replaces must not change a bootstrap.
+    let envoy = outcome.config.host_envoy.unwrap_or(EnvoyVersion::DEFAULT);
+    let conventions = Conventions::new(outcome.config.behavior, envoy);
+    let mut proxies = Vec::new();
+    let mut unknown: BTreeSet<String> = outcome.translation.kept_unplanned().collect();
+    for (key, infra) in outcome.translation.infra() {
+        match &infra.proxy {
+            // A fleet whose IR is invalid, or that has no listener yet, is left as it is.
+            Some(fleet) if !fleet.listeners.is_empty() && !outcome.translation.keeps(key) => {
+                let (proxy, left_out) = plan(fleet, conventions, xds, drain_timeout);
+                for what in left_out {
+                    warn!(ir_key = %key, "{what}");
+                }
+                proxies.push(proxy);
+            }
+            _ => drop(unknown.insert(key.to_string())),
+        }
+    }
+    Desired { proxies, unknown, complete: loaded.complete }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use gateway_shared::api::any_object::AnyObject;
+    use gateway_shared::api::envoy_gateway::defaults::CONTROLLER_NAME;
+    use gateway_shared::api::gateway_api::gateway::Gateway;
+    use gateway_shared::api::gateway_api::gateway_class::GatewayClass;
+    use gateway_shared::config::Config;
+    use gateway_shared::pipeline;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn no_envoy_is_stopped_while_the_parameters_of_its_class_are_missing() {
+        let class = json!({"metadata": {"name": "eg"}, "spec": {
+            "controllerName": CONTROLLER_NAME,
+            "parametersRef": {"group": "gateway.envoyproxy.io", "kind": "EnvoyProxy", "name": "p", "namespace": "n"},
+        }});
+        let gateway = json!({"metadata": {"name": "g", "namespace": "n"}, "spec": {
+            "gatewayClassName": "eg", "listeners": [{"name": "http", "port": 80, "protocol": "HTTP"}],
+        }});
+        let objects: [AnyObject; 2] = [
+            serde_json::from_value::<GatewayClass>(class).unwrap().into(),
+            serde_json::from_value::<Gateway>(gateway).unwrap().into(),
+        ];
+        let resources = objects.into_iter().collect();
+        let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
+        let translated = Translated {
+            outcome: Arc::new(outcome),
+            loaded: Arc::default(),
+            at: std::time::Instant::now(),
+            trace: Default::default(),
+        };
+        let Desired { proxies, unknown, .. } = desired(&translated, None, Duration::ZERO);
+        assert!(proxies.is_empty());
+        assert_eq!(unknown, ["eg".to_owned(), "n/g".to_owned()].into(), "merged or not");
+    }
+}

@@ -1,0 +1,62 @@
+//! Backends that are valid but can't do their job: those without endpoints, and those that need to share a cluster.
+
+use std::collections::BTreeSet;
+
+use gateway_api::backend::{Backend, BackendType};
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::Object as _;
+use gateway_resources::references::named_at;
+use gateway_translate::decision::{ParentDecision, RouteFragment};
+use gateway_translate::routes::filters::backend_priority::{is_ineffective, why_separate};
+use gateway_translate::routes::reason::REF_NOT_PERMITTED;
+use serde_json::Value;
+
+use crate::reports::facts::Facts;
+use crate::reports::findings::{BACKEND_INVALID, SPLIT_BACKENDS};
+use crate::reports::report::Finding;
+use crate::reports::traffic::rule::Rule;
+
+/// The finding for a fallback or session persistence in a rule whose backends have separate clusters.
+pub(super) fn split(rule: &Rule<'_>) -> Option<Finding> {
+    let destination = rule.ir.destination.as_deref()?;
+    let usable = || destination.settings.iter().filter(|setting| !setting.endpoints.is_empty());
+    let (field, what) = if is_ineffective(rule.ir) {
+        ("backendRefs", "the fallback backend gets requests even when the other backends are healthy")
+    } else if rule.ir.session_persistence.is_some() && usable().count() > 1 {
+        ("sessionPersistence", "sessions don't stay with one backend")
+    } else {
+        return None;
+    };
+    let (why, fix) = rule.ir.needs_cluster_per_setting().then(|| why_separate(rule.ir))?;
+    let cause = format!("{what}: the backends need separate Envoy clusters, because {why}");
+    Some(SPLIT_BACKENDS.found(rule.subject(), cause).at(rule.path(field)).fix(fix))
+}
+
+/// The findings for the Backends without endpoints that `route` sends traffic to.
+pub(super) fn empty(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
+    let backends = facts.outcome.resources.backends();
+    // A Backend that the route may not refer to isn't the route's to report.
+    let is_refused = parent.faults.iter().any(|fault| fault.diagnostic.reason == REF_NOT_PERMITTED);
+    if is_refused || !facts.outcome.config.backend_enabled || !backends.iter().any(|backend| is_empty(backend)) {
+        return Vec::new();
+    }
+    let manifest = facts.route_manifest(route.kind, &route.key);
+    let rules = manifest.pointer("/spec/rules").and_then(Value::as_array).into_iter().flatten();
+    let references = rules.filter_map(|rule| rule.get("backendRefs")?.as_array()).flatten();
+    let used = references.filter(|reference| reference.get("weight").and_then(Value::as_i64) != Some(0));
+    let keys: BTreeSet<_> = used.flat_map(|it| named_at(it, &route.key.namespace, ObjectKind::Backend)).collect();
+    keys.iter().filter_map(|key| without_endpoints(facts, backends.get(key)?)).collect()
+}
+
+/// The finding for a Backend of type Endpoints that has none.
+pub(in crate::reports) fn without_endpoints(facts: &Facts<'_>, backend: &Backend) -> Option<Finding> {
+    is_empty(backend).then(|| {
+        let cause = "the Backend has no endpoints, so traffic to it fails";
+        let finding = BACKEND_INVALID.found(facts.subject(Backend::KIND, &backend.key()), cause);
+        finding.at("spec.endpoints").fix("add `endpoints`, or set `type` to KubernetesService or DynamicResolver")
+    })
+}
+
+fn is_empty(backend: &Backend) -> bool {
+    matches!(backend.spec.r#type, None | Some(BackendType::Endpoints)) && backend.spec.endpoints.is_empty()
+}

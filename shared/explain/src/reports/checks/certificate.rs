@@ -1,0 +1,105 @@
+//! Certificates that aren't valid for the hostnames that they are presented for.
+
+use gateway_api::gateway_api::gateway::listener::ProtocolType;
+use gateway_translate::decision::ParentDecision;
+use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
+
+use crate::reports::certificate::in_pem;
+use crate::reports::facts::Facts;
+use crate::reports::findings::CERTIFICATE_FOR_ANOTHER_NAME;
+use crate::reports::report::Finding;
+use crate::reports::words::list;
+
+/// Whether `listener` terminates TLS, for HTTP or for TCP.
+pub(super) fn decrypts(listener: &ListenerContext) -> bool {
+    listener.listener.protocol == ProtocolType::Https || listener.terminates_tls()
+}
+
+/// The names of the listener's certificates; `None` if it presents none, or one can't be read.
+fn names(facts: &Facts<'_>, listener: &ListenerContext) -> Option<Vec<String>> {
+    if !listener.ready || !decrypts(listener) {
+        return None;
+    }
+    let each = facts.certificates_of(listener).map(|(_, pem)| in_pem(pem?).into_iter().next().map(|leaf| leaf.names));
+    Some(each.collect::<Option<Vec<_>>>()?.concat()).filter(|names| !names.is_empty())
+}
+
+/// Whether a certificate for `name` is valid for `hostname`, or for some host that the wildcard `hostname` matches. A
+/// certificate's wildcard stands for one label, and that of the Gateway API for several.
+fn covers(name: &str, hostname: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    match (name.strip_prefix("*."), hostname.strip_prefix('*')) {
+        (_, Some(suffix)) => name.ends_with(suffix),
+        (Some(domain), None) => hostname.split_once('.').is_some_and(|(_, rest)| rest == domain),
+        (None, None) => name == hostname,
+    }
+}
+
+/// The finding for a listener whose certificates aren't valid for `hostname`.
+fn finding(
+    facts: &Facts<'_>,
+    gateway: &GatewayContext,
+    listener: &ListenerContext,
+    names: &[String],
+    hostname: &str,
+) -> Option<Finding> {
+    if names.iter().any(|name| covers(name, hostname)) {
+        return None;
+    }
+    let index = gateway.listeners_of(&listener.parent).iter().position(|it| it.ir_name == listener.ir_name)?;
+    let cause = format!(
+        "the certificate of listener {} is for {}, so clients reject it for {hostname}",
+        listener.listener.name,
+        list(names, "and")
+    );
+    let finding =
+        CERTIFICATE_FOR_ANOTHER_NAME.found(facts.subject(listener.parent.kind.kind(), &listener.parent.key), cause);
+    Some(
+        finding
+            .at(format!("spec.listeners[{index}].tls.certificateRefs"))
+            .fix(format!("use a certificate for {hostname}, or correct the hostname")),
+    )
+}
+
+/// The finding for a listener whose certificates don't fit its own hostname.
+pub(in crate::reports) fn of_listener(
+    facts: &Facts<'_>,
+    gateway: &GatewayContext,
+    listener: &ListenerContext,
+) -> Option<Finding> {
+    let hostname = listener.listener.hostname.as_deref()?;
+    finding(facts, gateway, listener, &names(facts, listener)?, hostname)
+}
+
+/// A finding for each listener whose certificates don't fit a hostname of the Route.
+pub(super) fn of_route(facts: &Facts<'_>, gateway: &GatewayContext, parent: &ParentDecision) -> Vec<Finding> {
+    let each = parent.attachments().filter_map(|(decision, _, routes)| {
+        let listener = gateway.listener(&decision.ir_name)?;
+        let names = names(facts, listener)?;
+        let mut hostnames =
+            listener.listener.hostname.as_deref().into_iter().chain(routes.iter().map(|route| &*route.hostname));
+        hostnames.find_map(|hostname| finding(facts, gateway, listener, &names, hostname))
+    });
+    each.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_wildcard_of_a_certificate_is_one_label() {
+        for (name, hostname, fits) in [
+            ("*.a.test", "www.a.test", true),
+            ("*.a.test", "a.test", false),
+            ("*.a.test", "x.y.a.test", false),
+            ("*.a.test", "*.a.test", true),
+            ("*.a.test", "*.b.a.test", false),
+            ("WWW.a.test", "*.a.test", true),
+            ("www.b.test", "*.a.test", false),
+            ("www.b.test", "*", true),
+        ] {
+            assert_eq!(covers(name, hostname), fits, "{name} {hostname}");
+        }
+    }
+}

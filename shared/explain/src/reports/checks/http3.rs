@@ -1,0 +1,27 @@
+//! Backends for which a policy's `http3` doesn't apply as written.
+
+use std::collections::BTreeSet;
+
+use gateway_api::raw_object::RawObject;
+use gateway_translate::policies::attachment::decision::reason;
+use gateway_translate::status::policies::decisions;
+
+use crate::reports::facts::Facts;
+use crate::reports::findings::HTTP3_NOT_USED;
+use crate::reports::fix::Fix;
+use crate::reports::report::{Finding, Subject};
+
+/// A finding for each such backend of `policy`.
+pub(super) fn not_used(facts: &Facts<'_>, subject: &Subject, policy: &RawObject) -> Vec<Finding> {
+    let warnings = decisions(&facts.outcome.translation, policy).flat_map(|decision| &decision.warnings);
+    let causes: BTreeSet<&String> =
+        warnings.filter(|warning| warning.reason == reason::HTTP3_NOT_USED).map(|warning| &warning.message).collect();
+    let finding = |cause: &String| {
+        HTTP3_NOT_USED
+            .found(subject.clone(), cause.clone())
+            .at("spec.http3")
+            .fix("change the backend's TLS settings, for example with a BackendTLSPolicy")
+            .fix(Fix::remove(subject, "spec.http3"))
+    };
+    causes.into_iter().map(finding).collect()
+}

@@ -1,0 +1,82 @@
+//! Path matches: which route takes a path, and values that look like patterns and aren't.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use gateway_ir::route::http::HttpRoute;
+
+use crate::reports::facts::Facts;
+use crate::reports::findings::LITERAL_STAR;
+use crate::reports::fix::Fix;
+use crate::reports::report::Finding;
+use crate::reports::traffic::rule::Rule;
+
+/// The route that takes a request without special headers.
+pub(super) enum Taker<'f> {
+    Route(&'f HttpRoute),
+    None,
+    /// It depends on more than the path.
+    Unknown,
+}
+
+/// The routes with `hostname` at the listener `ir_name`, in order of precedence.
+pub(super) fn routes_of_host<'f>(facts: &Facts<'f>, ir_key: &str, ir_name: &str, hostname: &str) -> Vec<&'f HttpRoute> {
+    let mut listeners = facts.outcome.translation.xds.get(ir_key).into_iter().flat_map(|xds| &xds.http);
+    let Some(listener) = listeners.find(|it| *it.core.name == *ir_name) else { return Vec::new() };
+    let mut known = facts.routes_by_host.borrow_mut();
+    let hosts = known.entry(ir_name.to_owned()).or_insert_with(|| {
+        let mut hosts = BTreeMap::<_, Vec<usize>>::new();
+        for (index, route) in listener.routes.iter().enumerate() {
+            hosts.entry(Arc::clone(&route.hostname)).or_default().push(index);
+        }
+        hosts
+    });
+    hosts.get(hostname).into_iter().flatten().filter_map(|index| Some(&**listener.routes.get(*index)?)).collect()
+}
+
+/// The route for `path` among those with `hostname` at the listener `ir_name`.
+pub(super) fn taker<'f>(facts: &Facts<'f>, ir_key: &str, ir_name: &str, hostname: &str, path: &str) -> Taker<'f> {
+    for route in routes_of_host(facts, ir_key, ir_name, hostname) {
+        let fits = match route.path_match.as_ref().map(|it| (it.exact.as_deref(), it.prefix.as_deref())) {
+            None => true,
+            Some((Some(exact), _)) => exact == path,
+            Some((_, Some(prefix))) => path
+                .strip_prefix(prefix.trim_end_matches('/'))
+                .is_some_and(|rest| rest.is_empty() || rest.starts_with('/')),
+            Some(_) => return Taker::Unknown,
+        };
+        if fits {
+            return if has_conditions(route) { Taker::Unknown } else { Taker::Route(route) };
+        }
+    }
+    Taker::None
+}
+
+/// Whether `route` matches on more than the path.
+pub(super) fn has_conditions(route: &HttpRoute) -> bool {
+    !(route.header_matches.is_empty() && route.query_param_matches.is_empty() && route.cookie_matches.is_empty())
+}
+
+/// The finding for a `*` in a prefix or exact path.
+pub(super) fn literal_star(rule: &Rule<'_>) -> Option<Finding> {
+    let wanted = rule.ir.path_match.as_ref()?;
+    let value = wanted.prefix.as_deref().or(wanted.exact.as_deref()).filter(|value| value.contains('*'))?;
+    let matches = rule.field("matches")?;
+    let is_it = |it: &serde_json::Value| {
+        it.pointer("/path/value")
+            .and_then(|it| it.as_str())
+            .is_some_and(|it| it.trim_end_matches('/') == value.trim_end_matches('/'))
+    };
+    let path = format!("{}[{}].path.value", matches.path, matches.value.as_array()?.iter().position(is_it)?);
+    let finding = LITERAL_STAR.found(
+        rule.subject(),
+        format!("the `*` in {value} isn't a wildcard: it only matches a literal `*` in the URL"),
+    );
+    let prefix = value.trim_end_matches(['*', '.', '/']);
+    let fix = match prefix {
+        _ if wanted.prefix.is_none() || prefix.contains('*') => LITERAL_STAR.fix.into(),
+        "" => Fix::set(&rule.subject(), &path, "/"),
+        prefix => Fix::set(&rule.subject(), &path, prefix),
+    };
+    Some(finding.fix(fix).at(path))
+}

@@ -1,0 +1,134 @@
+//! Translates a cluster's objects, and sets the resulting statuses beside the stored ones.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use gateway_api::config::Config;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
+use gateway_resources::{Resources, decode};
+use gateway_translate::status::differences::{FlatCondition, told};
+use gateway_translate::status::object::{HeldFleets, Statuses};
+use gateway_translate::status::subjects::{Subject, SubjectKind};
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use super::reading::{ObjectId, Reading, Refusal, Stored, Unread};
+use super::stand_ins;
+use crate::reports::facts::sources::Sources;
+use crate::reports::facts::stale::Observed;
+use crate::reports::report::LayerName;
+use gateway_pipeline::{self as pipeline, Outcome};
+
+/// The key of an object as the API server returns it.
+pub fn key_of(object: &Value) -> ObjectKey {
+    let text = |pointer| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
+    ObjectKey::new(text("/metadata/namespace"), text("/metadata/name"))
+}
+
+/// `objects` as the input of a translation at the time `now`, and their stored statuses. Those that can't be decoded
+/// are added to `unread`.
+pub fn decoded(
+    objects: &[(ObjectKind, Value)],
+    now: Option<Timestamp>,
+    unread: &mut Unread,
+) -> (Resources, BTreeMap<Subject, Value>) {
+    let (mut resources, mut statuses) = (Resources::default(), BTreeMap::new());
+    for (kind, value) in objects {
+        match decode::object(*kind, value) {
+            Ok(object) => {
+                if let (Some(kind), Some(status)) = (SubjectKind::named(object.kind()), value.get("status")) {
+                    statuses.insert(Subject::new(kind, object.key()), status.clone());
+                }
+                resources.insert(object);
+            }
+            Err(fault) => {
+                let key = key_of(value);
+                let why = format!("the plugin can't parse {} of {} {key}", fault.path, kind.names().kind);
+                unread.objects.insert((*kind, key), Some(why));
+            }
+        }
+    }
+    now.into_iter().for_each(|now| resources.set_now(now));
+    (resources, statuses)
+}
+
+/// Translates a cluster's `objects`. `manifests` aren't translated, but will be previewed on top of the result.
+pub fn translated(
+    objects: &[(ObjectKind, Value)],
+    manifests: &[(ObjectKind, Value)],
+    mut unread: Unread,
+    config: &Config,
+    now: Option<Timestamp>,
+) -> (Outcome, Sources) {
+    let (mut resources, stored) = decoded(objects, now, &mut unread);
+    let is_unread = |kind: ObjectKind, key: &ObjectKey| {
+        unread.object(kind, key).is_some() && !manifests.iter().any(|(of, it)| *of == kind && key_of(it) == *key)
+    };
+    let stand_ins = stand_ins::add(&mut resources, objects.iter().chain(manifests), is_unread, &config.controller_name);
+    let mut outcome = pipeline::run(&resources, config, &mut pipeline::Cache::default());
+    // Only the controller has fetched OIDC discovery documents and Wasm modules. Its statuses report failures.
+    if !resources.externals().lacking(&outcome.translation.wanted).is_empty() {
+        let answered = resources.externals().clone().answered_by(&outcome.translation.wanted);
+        resources.set_externals(Arc::new(answered));
+        outcome = pipeline::run(&resources, config, &mut pipeline::Cache::default());
+    }
+    let reading = Reading { statuses: compared(&outcome, &stored), unread, stand_ins };
+    (outcome, Sources { cluster: Some(reading), ..Sources::default() })
+}
+
+/// The `stored` statuses that describe their object's current generation, each beside ours.
+fn compared(outcome: &Outcome, stored: &BTreeMap<Subject, Value>) -> BTreeMap<ObjectId, Vec<Stored>> {
+    let Outcome { resources, config, translation, snapshots: _ } = outcome;
+    let (held, served) = (HeldFleets::new(), outcome.served());
+    let statuses = Statuses { resources, config, translation, live: None, held: &held, served: &served };
+    let controller = &config.controller_name;
+    let one = |(subject, status): (&Subject, &Value)| {
+        let generation = resources.metadata(subject.kind.names().kind, &subject.key)?.generation;
+        Observed::deserialize(status).ok()?.by(controller).filter(|observed| *observed == generation)?;
+        let ours = refusals(subject, &statuses.of(subject).unwrap_or_default(), controller);
+        let beside_ours = |(place, refusal): (String, Option<Refusal>)| {
+            let ours_holds = ours.get(&place).map(Option::is_none);
+            Stored { place, refusal, ours_holds }
+        };
+        let parts = refusals(subject, status, controller).into_iter().map(beside_ours).collect();
+        Some(((subject.kind.row(), subject.key.clone()), parts))
+    };
+    stored.iter().filter_map(one).collect()
+}
+
+/// The places that a status speaks of, each with its error of the earliest layer. Controllers may report one mistake in
+/// different conditions, so only whether there is an error is compared.
+fn refusals(subject: &Subject, status: &Value, controller: &str) -> BTreeMap<String, Option<Refusal>> {
+    let mut places: BTreeMap<String, Option<Refusal>> = BTreeMap::new();
+    for FlatCondition { place, about, status, reason, message } in told(status, controller) {
+        let fails = match about {
+            _ if status == "Unknown" => continue,
+            "Accepted" | "ResolvedRefs" | "BackendsAvailable" => status == "False",
+            // For a Gateway as a whole, this condition is about its pods and its address.
+            "Programmed" if !place.is_empty() => status == "False" && reason != "Pending",
+            "PartiallyInvalid" | "Conflicted" => status == "True",
+            "Invalid" => true,
+            _ => continue,
+        };
+        let layer = match (subject.kind, about, reason) {
+            (SubjectKind::Raw(_) | SubjectKind::Backend, ..) | (.., "UnsupportedValue" | "ListenersNotValid") => {
+                LayerName::Ir
+            }
+            (_, "Accepted" | "Conflicted", _) | (SubjectKind::Route(_), _, "RefNotPermitted") => LayerName::Attachment,
+            _ => LayerName::Ir,
+        };
+        let place = match subject.kind {
+            // Controllers differ in how they name a policy's ancestors.
+            SubjectKind::Raw(_) => String::new(),
+            SubjectKind::Route(_) if !place.contains('/') => format!("{}/{place}", subject.key.namespace),
+            _ => place,
+        };
+        let known = places.entry(place).or_default();
+        if fails && known.as_ref().is_none_or(|known| layer < known.layer) {
+            let condition = format!("{about}={status} ({reason})");
+            *known = Some(Refusal { layer, condition, message: message.to_owned() });
+        }
+    }
+    places
+}

@@ -1,0 +1,59 @@
+//! A cluster's endpoints, grouped by locality: each locality holds the endpoints of one object.
+
+use envoy_types::pb::envoy::config::cluster::v3::Cluster;
+use envoy_types::pb::envoy::config::core::v3::Metadata;
+use envoy_types::pb::envoy::config::endpoint::v3::ClusterLoadAssignment;
+use envoy_types::pb::google::protobuf::value::Kind as Value;
+use gateway_xds::table::{ResourceType, Table};
+use prost::Message as _;
+
+use crate::reports::report::Subject;
+
+/// The endpoints of one object.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Locality {
+    /// The region that identifies the locality in Envoy.
+    pub region: String,
+    /// The object.
+    pub object: Subject,
+    /// Its port, by number or name, where it has several.
+    pub port: Option<String>,
+    /// How many endpoints there are.
+    pub endpoints: usize,
+}
+
+/// The localities of a cluster in `table` whose source object is known.
+pub fn localities(table: &Table, cluster: &str) -> Vec<Locality> {
+    let sent = table.of(ResourceType::Endpoints).get(cluster);
+    let sent = sent.and_then(|resource| ClusterLoadAssignment::decode(resource.body.as_ref()).ok());
+    let own = || {
+        let cluster = table.of(ResourceType::Cluster).get(cluster)?;
+        Cluster::decode(cluster.body.as_ref()).ok()?.load_assignment
+    };
+    let groups = sent.or_else(own).into_iter().flat_map(|assignment| assignment.endpoints);
+    let known = groups.filter_map(|group| {
+        let (object, port) = group.metadata.as_ref().and_then(named_in)?;
+        let region = group.locality.map(|locality| locality.region).unwrap_or_default();
+        Some(Locality { region, object, port, endpoints: group.lb_endpoints.len() })
+    });
+    known.collect()
+}
+
+/// The object and port named in our `envoy-gateway` filter metadata.
+pub(crate) fn named_in(metadata: &Metadata) -> Option<(Subject, Option<String>)> {
+    let resources = metadata.filter_metadata.get("envoy-gateway")?.fields.get("resources")?.kind.as_ref()?;
+    let Value::ListValue(resources) = resources else { return None };
+    let Some(Value::StructValue(object)) = resources.values.first()?.kind.as_ref() else { return None };
+    let text = |field: &str| match object.fields.get(field)?.kind.as_ref()? {
+        Value::StringValue(text) => Some(text.clone()),
+        _ => None,
+    };
+    let object = Subject {
+        kind: text("kind")?,
+        namespace: text("namespace")?,
+        name: text("name")?,
+        generation: None,
+        origin: None,
+    };
+    Some((object, text("sectionName")))
+}

@@ -1,0 +1,75 @@
+//! Where extension resources are used: on which routes, and in which requests to extension servers.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use gateway_api::extension_server::{Question, QuestionId};
+use gateway_api::raw_object::RawObject;
+use gateway_xds::objects_in;
+
+use gateway_pipeline::Outcome;
+
+/// A route that refers to an object, as a filter or as a backend.
+#[derive(Clone, Debug)]
+pub(in crate::reports) struct Reference {
+    /// The fleet that serves it.
+    pub(in crate::reports) ir_key: Arc<str>,
+    /// Its listener, by the name in the IR.
+    pub(in crate::reports) listener: Arc<str>,
+    /// Its own name in the IR.
+    pub(in crate::reports) route: Arc<str>,
+}
+
+/// An extension server request that includes an object.
+#[derive(Clone, Debug)]
+pub(in crate::reports) struct Asked {
+    /// The fleet it is for.
+    pub(in crate::reports) ir_key: Arc<str>,
+    /// The ID that its response is stored under.
+    pub(in crate::reports) id: QuestionId,
+    /// The request.
+    pub(in crate::reports) question: Arc<Question>,
+}
+
+/// Where one object is used.
+#[derive(Clone, Debug, Default)]
+pub(in crate::reports) struct Mentions {
+    /// The routes that refer to it.
+    pub(in crate::reports) references: Vec<Reference>,
+    /// The extension server requests that include it.
+    pub(in crate::reports) asked: Vec<Asked>,
+}
+
+/// Where each object is used, keyed by its serialized manifest, which is all that servers receive of it.
+#[derive(Debug, Default)]
+pub(super) struct AllMentions(HashMap<Bytes, Mentions>);
+
+impl AllMentions {
+    pub(super) fn of(outcome: &Outcome) -> Self {
+        let mut all = Self::default();
+        for (ir_key, ir) in &outcome.translation.xds {
+            for (listener, route) in ir.http.iter().flat_map(|it| it.routes.iter().map(|route| (&it.core.name, route)))
+            {
+                for object in route.extension_refs.iter().filter_map(|it| it.object.as_ref()) {
+                    let [ir_key, route] = [ir_key, &route.name].map(Arc::clone);
+                    let reference = Reference { ir_key, listener: listener.as_str().into(), route };
+                    all.0.entry(object.to_string().into()).or_default().references.push(reference);
+                }
+            }
+        }
+        for (ir_key, snapshot) in &outcome.snapshots {
+            for (id, question) in &*snapshot.questions {
+                for object in objects_in(question) {
+                    let asked = Asked { ir_key: Arc::clone(ir_key), id: *id, question: Arc::clone(question) };
+                    all.0.entry(object).or_default().asked.push(asked);
+                }
+            }
+        }
+        all
+    }
+
+    pub(super) fn about(&self, object: &RawObject) -> Mentions {
+        self.0.get(object.manifest().to_string().as_bytes()).cloned().unwrap_or_default()
+    }
+}

@@ -1,0 +1,323 @@
+//! All inputs to an answer: the last translation, the source locations of objects, and live state.
+
+pub mod concern;
+pub mod counters;
+pub mod evidence;
+pub(crate) mod index;
+pub mod localities;
+pub(in crate::reports) mod mentions;
+pub mod nameable;
+mod origins;
+pub mod provenance;
+pub mod requests;
+pub mod sources;
+pub mod stale;
+pub(crate) mod traffic;
+pub(super) mod usage;
+
+use std::cell::{OnceCell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use evidence::{AdminFacts, FleetEvidence, InfraFacts, Known, LiveEvidence};
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::{Object, ObjectKey, ObjectMeta, manifest};
+use gateway_api::raw_object::{RawObject, of_extension_key};
+use gateway_documents::similar::similar;
+use gateway_translate::decision::RouteKind;
+use gateway_translate::fleets::fleet::ListenerContext;
+use gateway_xds::table::Table;
+use index::Index;
+use mentions::{AllMentions, Mentions};
+use nameable::Nameable;
+use origins::Sources;
+use serde::Serialize;
+use serde_json::Value;
+use usage::Usage;
+
+use super::direct::reading::Reading;
+use super::fix::pointer;
+use super::question::Kind;
+use super::report::{Finding, Subject};
+use gateway_pipeline::Outcome;
+
+type RoutesByHost = BTreeMap<Arc<str>, Vec<usize>>;
+
+/// The inputs that answers are built from.
+pub struct Facts<'a> {
+    /// The last translation.
+    pub outcome: &'a Outcome,
+    /// The source locations of objects.
+    pub sources: &'a Sources,
+    /// Live state from a running agent; `None` when no agent was queried.
+    pub live: Option<&'a LiveEvidence>,
+    /// The resource index of each fleet, by IR key. Filled lazily.
+    indexes: RefCell<BTreeMap<Arc<str>, Rc<Index>>>,
+    /// The usage of objects, by kind. Filled lazily.
+    usages: RefCell<BTreeMap<ObjectKind, Rc<BTreeMap<ObjectKey, Usage>>>>,
+    /// Where extension resources are used. Computed on first use.
+    mentions: OnceCell<AllMentions>,
+    /// The findings about traffic. Computed on first use.
+    pub(super) symptoms: OnceCell<traffic::Symptoms>,
+    /// The traffic of listeners. Computed on first use.
+    pub(super) listener_traffic: OnceCell<Vec<traffic::ListenerTraffic>>,
+    /// The clusters of the services that each policy names, by fleet. Computed on first use.
+    pub(super) policy_services: OnceCell<traffic::PolicyClusters>,
+    /// The findings of each SecurityPolicy. Computed on first use.
+    pub(super) security_findings: OnceCell<BTreeMap<Subject, Vec<Finding>>>,
+    /// By listener: the indexes of its routes for each hostname. Filled on first use.
+    pub(super) routes_by_host: RefCell<BTreeMap<String, RoutesByHost>>,
+    /// By proxy: what blocks its start, and the fix. Filled on first use.
+    pub(super) blocked_starts: RefCell<BTreeMap<String, (String, &'static str)>>,
+    /// Which objects suggestions may name.
+    nameable: Nameable,
+}
+
+/// Why delivery and warming are unknown without an agent.
+pub const NO_AGENT: &str = "only files were read";
+
+impl<'a> Facts<'a> {
+    /// Facts from a translation and its files, and optionally from a running agent.
+    pub const fn new(outcome: &'a Outcome, sources: &'a Sources, live: Option<&'a LiveEvidence>) -> Self {
+        Self {
+            outcome,
+            sources,
+            live,
+            indexes: RefCell::new(BTreeMap::new()),
+            usages: RefCell::new(BTreeMap::new()),
+            mentions: OnceCell::new(),
+            symptoms: OnceCell::new(),
+            listener_traffic: OnceCell::new(),
+            policy_services: OnceCell::new(),
+            security_findings: OnceCell::new(),
+            routes_by_host: RefCell::new(BTreeMap::new()),
+            blocked_starts: RefCell::new(BTreeMap::new()),
+            nameable: Nameable::Everything,
+        }
+    }
+
+    /// Restricts suggestions to the objects that `nameable` allows.
+    #[must_use]
+    pub fn naming(self, nameable: Nameable) -> Self {
+        Self { nameable, ..self }
+    }
+
+    /// What is known beside the objects, if the plugin read them from an API server.
+    pub const fn reading(&self) -> Option<&'a Reading> {
+        self.sources.cluster.as_ref()
+    }
+
+    /// Whether an object was made up in the place of one that couldn't be read.
+    pub(crate) fn is_stand_in(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
+        self.reading().is_some_and(|reading| reading.stand_ins.contains(&(kind, key.clone())))
+    }
+
+    /// Why an object is unknown, if it may exist but couldn't be read.
+    pub fn unread(&self, kind: ObjectKind, key: &ObjectKey) -> Option<String> {
+        let why = self.reading()?.unread.object(kind, key)?;
+        let is_there = self.outcome.resources.metadata(kind.names().kind, key).is_some();
+        (!is_there || self.is_stand_in(kind, key)).then_some(why)
+    }
+
+    /// Filters `keys`, objects of `resource`, to those that suggestions may name.
+    pub(crate) fn nameable(&self, resource: &str, keys: impl Iterator<Item = ObjectKey>) -> Vec<ObjectKey> {
+        let kind = ObjectKind::ALL.iter().find(|kind| kind.names().plural == resource);
+        let is_real = |key: &ObjectKey| kind.is_none_or(|kind| !self.is_stand_in(*kind, key));
+        keys.filter(|key| self.nameable.allows(resource, &key.namespace) && is_real(key)).collect()
+    }
+
+    /// Whether an answer may name an object.
+    pub(crate) fn may_name(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
+        self.nameable.allows(kind.names().plural, &key.namespace)
+    }
+
+    /// The object whose name is most similar to the missing `key`, among those of the same kind and namespace that
+    /// suggestions may name.
+    pub(super) fn near(&self, kind: &str, key: &ObjectKey) -> Option<ObjectKey> {
+        let resource = ObjectKind::named(kind)?.names().plural;
+        let keys = self.nameable(resource, self.outcome.resources.keys_in(kind, &key.namespace).into_iter());
+        let near = similar(&key.name, keys.iter().map(|key| &*key.name)).first().map(|name| (*name).to_owned());
+        keys.into_iter().find(|key| Some(&*key.name) == near.as_deref())
+    }
+
+    /// The message for when there is no object of `kind` that suggestions may name.
+    pub(super) fn none_of(&self, kind: &str) -> String {
+        match self.nameable {
+            Nameable::Everything if self.reading().is_none_or(|it| it.unread.lists.is_empty()) => {
+                format!("no {kind} at all")
+            }
+            Nameable::Everything | Nameable::Only(_) => format!("no {kind} that you may list"),
+        }
+    }
+
+    /// The object of `kind` with this key, as reports name it.
+    pub fn subject(&self, kind: &str, key: &ObjectKey) -> Subject {
+        let generation = self.outcome.resources.metadata(kind, key).map(|metadata| metadata.generation);
+        // The key of an extension resource includes its real kind.
+        let extension = of_extension_key(key).filter(|_| kind == ObjectKind::Extension.names().kind);
+        let (own_kind, name) = extension.map_or((kind, &*key.name), |(_, kind, name)| (kind, name));
+        Subject {
+            kind: own_kind.to_owned(),
+            namespace: key.namespace.to_string(),
+            name: name.to_owned(),
+            generation: generation.filter(|generation| *generation > 0),
+            origin: self.sources.origins.get(&(kind.to_owned(), key.clone())).cloned(),
+        }
+    }
+
+    /// The object of `kind` with this key, as reports name it.
+    pub fn subject_of(&self, kind: Kind, key: &ObjectKey) -> Subject {
+        self.subject(kind.kind(), key)
+    }
+
+    /// The metadata of a Route.
+    pub fn route_metadata(&self, kind: RouteKind, key: &ObjectKey) -> Option<&'a ObjectMeta> {
+        self.outcome.resources.metadata(kind.kind(), key)
+    }
+
+    /// The manifest of a Route, for following field paths in it; null where it is gone.
+    pub(crate) fn route_manifest(&self, kind: RouteKind, key: &ObjectKey) -> Value {
+        let route = self.outcome.resources.get(kind.kind(), key);
+        route.and_then(|route| route.manifest().ok()).unwrap_or(Value::Null)
+    }
+
+    /// The Secrets that `listener` names, each with its certificate chain if that can be read.
+    pub(crate) fn certificates_of(
+        &self,
+        listener: &ListenerContext,
+    ) -> impl Iterator<Item = (ObjectKey, Option<&'a [u8]>)> {
+        let secrets = self.outcome.resources.secrets();
+        listener.listener.tls.iter().flat_map(|tls| &tls.certificate_refs).map(move |reference| {
+            let namespace = reference.namespace.as_deref().unwrap_or(&listener.parent.key.namespace);
+            let key = ObjectKey::new(namespace, &reference.name);
+            let chain = secrets.get(&key).and_then(|secret| secret.value("tls.crt"));
+            (key, chain)
+        })
+    }
+
+    /// The live state of one fleet.
+    ///
+    /// # Errors
+    /// Why it is unknown, worded to follow `unknown, because`.
+    pub fn fleet(&self, ir_key: &str) -> Result<&'a FleetEvidence, String> {
+        let live = self.live.ok_or_else(|| NO_AGENT.to_owned())?;
+        live.fleets.get(ir_key).ok_or_else(|| format!("the agent has no data on the proxies of {ir_key} yet"))
+    }
+
+    /// Whether the request log has all recent requests of a fleet. Otherwise Envoy's counters have to do: the log is
+    /// switched off, or the agent has just started.
+    pub(crate) fn has_request_log(&self, ir_key: &Arc<str>) -> bool {
+        let Some(all) = self.live.and_then(|live| live.requests.as_ref()) else { return false };
+        let first = requests::RuleId { ir_key: Arc::clone(ir_key), rule: Arc::default() };
+        let is_settled = |proxy: &evidence::ProxyFacts| proxy.connected_seconds >= requests::WINDOW_SECONDS;
+        all.range(first..).next().is_some_and(|(id, _)| id.ir_key == *ir_key)
+            || matches!(self.fleet(ir_key).map(|fleet| &fleet.proxies), Ok(Known::Is(all)) if all.iter().all(is_settled))
+    }
+
+    /// The admin data of the connected proxies of a fleet that responded.
+    pub(crate) fn admins(&self, ir_key: &str) -> Vec<&'a AdminFacts> {
+        let Ok(Known::Is(proxies)) = self.fleet(ir_key).map(|fleet| &fleet.proxies) else { return Vec::new() };
+        let admin = |proxy: &'a evidence::ProxyFacts| match &proxy.admin {
+            Some(Known::Is(admin)) if proxy.connected => Some(admin),
+            _ => None,
+        };
+        proxies.iter().filter_map(admin).collect()
+    }
+
+    /// The infrastructure state of one fleet, if known.
+    pub fn infra(&self, ir_key: &str) -> Option<&'a InfraFacts> {
+        match &self.fleet(ir_key).ok()?.infra {
+            Known::Is(infra) => Some(infra),
+            Known::Unknown(_) => None,
+        }
+    }
+
+    /// The resources that are served to one fleet (or, without an agent, would be).
+    ///
+    /// # Errors
+    /// Why they are unknown, worded to follow `unknown, because`.
+    pub fn table(&self, ir_key: &str) -> Result<&'a Table, String> {
+        if let Ok(fleet) = self.fleet(ir_key) {
+            return match &fleet.snapshot {
+                Known::Is(facts) => Ok(&facts.table),
+                Known::Unknown(reason) => Err(reason.clone()),
+            };
+        }
+        let snapshot = self.outcome.snapshots.get(ir_key);
+        snapshot.map(|snapshot| &*snapshot.table).ok_or_else(|| format!("there is no snapshot for {ir_key}"))
+    }
+
+    /// Where an extension resource is used.
+    pub(super) fn mentions(&self, object: &RawObject) -> Mentions {
+        self.mentions.get_or_init(|| AllMentions::of(self.outcome)).about(object)
+    }
+
+    /// The usage of the objects of `kind`, by key; unused objects are omitted.
+    pub(super) fn usages(&self, kind: ObjectKind) -> Rc<BTreeMap<ObjectKey, Usage>> {
+        if let Some(known) = self.usages.borrow().get(&kind) {
+            return Rc::clone(known);
+        }
+        let tables =
+            self.outcome.translation.fleets.keys().filter_map(|ir_key| Some((ir_key, self.table(ir_key).ok()?)));
+        let usages = Rc::new(usage::of_all(kind, &self.outcome.resources, tables));
+        self.usages.borrow_mut().insert(kind, Rc::clone(&usages));
+        usages
+    }
+
+    /// The resource index of a fleet.
+    pub(super) fn index(&self, ir_key: &Arc<str>) -> Rc<Index> {
+        if let Some(known) = self.indexes.borrow().get(ir_key) {
+            return Rc::clone(known);
+        }
+        let index = Rc::new(self.table(ir_key).map(Index::of).unwrap_or_default());
+        self.indexes.borrow_mut().insert(Arc::clone(ir_key), Rc::clone(&index));
+        index
+    }
+}
+
+/// The manifest of `object`, for following field paths in it.
+pub(super) fn manifest_of<T: Object + Serialize>(object: &T) -> Value {
+    manifest(object).unwrap_or(Value::Null)
+}
+
+/// The value at `path` in `manifest`.
+pub(crate) fn value_at<'v>(manifest: &'v Value, path: &str) -> Option<&'v Value> {
+    manifest.pointer(&pointer(path))
+}
+
+/// The object reference at or enclosing `path` in `manifest`, with its path.
+pub(super) fn reference_at<'v, 'p>(manifest: &'v Value, path: &'p str) -> Option<(&'p str, &'v Value)> {
+    // Many values have a `name`; only the field name shows that this one is an object reference.
+    let is_reference = |(path, value): &(&str, &Value)| {
+        let field = path.rsplit('.').next().unwrap_or_default().split('[').next().unwrap_or_default();
+        let refers = ["Ref", "Refs", "Secret"].iter().any(|ending| field.ends_with(ending)) || field == "users";
+        refers && value.get("name").is_some_and(Value::is_string)
+    };
+    let ends = path.match_indices(['.', '[']).map(|(end, _)| end).chain([path.len()]);
+    let around = ends.collect::<Vec<_>>().into_iter().rev().filter_map(|end| path.get(..end));
+    around.filter_map(|path| Some((path, value_at(manifest, path)?))).find(is_reference)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reference_is_found_at_or_around_a_field() {
+        let route = serde_json::json!({
+            "metadata": {"name": "r"},
+            "spec": {"rules": [{
+                "name": "rule",
+                "matches": [{"headers": [{"name": "x-a", "value": "("}]}],
+                "backendRefs": [{"name": "a"}, {"name": "b", "namespace": "x"}],
+            }]},
+        });
+        let name = |path| reference_at(&route, path).and_then(|(_, found)| found.get("name")).and_then(Value::as_str);
+        assert_eq!(name("spec.rules[0].backendRefs[1]"), Some("b"));
+        assert_eq!(name("spec.rules[0].backendRefs[1].namespace"), Some("b"));
+        assert_eq!(name("spec.rules[0].backendRefs[7]"), None);
+        assert_eq!(name("spec.rules[0]"), None);
+        assert_eq!(name("spec.rules[0].matches[0].headers[0].value"), None);
+    }
+}

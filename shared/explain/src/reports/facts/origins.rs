@@ -1,0 +1,43 @@
+//! Where objects were read from, and the faults and warnings from reading them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_resources::decode::Finding as Remark;
+
+use crate::reports::direct::reading::Reading;
+
+/// The kind and key that identify an object.
+pub type Identity = (String, ObjectKey);
+
+/// Where objects were read from, and the faults and warnings from reading them.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Sources {
+    /// By kind and key: `file:line` of the object. Empty where objects come from an API server.
+    pub origins: BTreeMap<Identity, String>,
+    /// Objects kept at their previous version because their file broke or was emptied.
+    pub kept: BTreeSet<Identity>,
+    /// What could not be read.
+    pub faults: Vec<Remark>,
+    /// Warnings about input that was read, but perhaps not as its author intended.
+    pub warnings: Vec<Remark>,
+    /// Set if the plugin read the objects from an API server, with its user's permissions.
+    pub cluster: Option<Reading>,
+}
+
+impl Sources {
+    /// The faults that may have kept the object from being read: its own, or else those of documents whose object can't
+    /// be identified.
+    pub(in crate::reports) fn faults_of(&self, kind: &str, key: &ObjectKey) -> Vec<&Remark> {
+        let is_of_it = |fault: &&Remark| fault.is_about(kind, key) || fault.mistypes(key);
+        let of_it: Vec<&Remark> = self.faults.iter().filter(is_of_it).collect();
+        let is_nameless = |fault: &&Remark| fault.object.as_ref().is_none_or(|object| object == kind);
+        if of_it.is_empty() { self.faults.iter().filter(is_nameless).collect() } else { of_it }
+    }
+
+    /// The object's first unknown field, at `within` or below, that has an obvious correction.
+    pub(in crate::reports) fn unknown_field(&self, kind: &str, key: &ObjectKey, within: &str) -> Option<&Remark> {
+        let of_it = self.warnings.iter().filter(|it| it.instead.is_some() && it.is_about(kind, key));
+        of_it.into_iter().find(|it| it.field().strip_prefix(within).is_some_and(|rest| rest.starts_with('.')))
+    }
+}

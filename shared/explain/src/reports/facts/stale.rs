@@ -1,0 +1,56 @@
+//! Detects statuses in a cluster that are missing or older than their object's generation, and so are out of date.
+
+use gateway_api::kubernetes::metadata::ObjectKey;
+use serde::Deserialize;
+
+use super::Facts;
+use crate::reports::findings as catalogue;
+use crate::reports::report::{Finding, Subject};
+
+/// The parts of a status, or of an entry in it, that hold `observedGeneration`.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Observed {
+    controller_name: Option<String>,
+    observed_generation: Option<i64>,
+    conditions: Vec<Self>,
+    parents: Vec<Self>,
+    ancestors: Vec<Self>,
+}
+
+impl Observed {
+    /// The latest generation that `controller` has observed.
+    pub fn by(&self, controller: &str) -> Option<i64> {
+        let Self { controller_name, observed_generation, conditions, parents, ancestors } = self;
+        let inside = [conditions, parents, ancestors].into_iter().flatten().filter_map(|it| it.by(controller));
+        inside.chain(*observed_generation).max().filter(|_| controller_name.as_ref().is_none_or(|it| it == controller))
+    }
+}
+
+/// The finding for an object whose status is stale.
+pub(in crate::reports) fn finding(facts: &Facts<'_>, subject: &Subject) -> Option<Finding> {
+    let stale = facts.live.map(|live| &live.stale).filter(|stale| !stale.is_empty())?;
+    let cause = match stale.get(&(subject.kind.clone(), ObjectKey::new(&subject.namespace, &subject.name)))? {
+        Some(observed) => format!("its status describes generation {observed}, not {}", subject.generation?),
+        None => "it has no status".to_owned(),
+    };
+    Some(
+        catalogue::STATUS_STALE.found(subject.clone(), cause).fix(
+            "run `kubectl gateway check` to see whether an agent is the leader, and check its log for write errors",
+        ),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn what_other_controllers_have_seen_does_not_count() {
+        let entry = |controller, generation| json!({"controllerName": controller, "conditions": [{"observedGeneration": generation}]});
+        let route = Observed::deserialize(json!({"parents": [entry("ours", 3), entry("theirs", 4)]})).unwrap();
+        assert_eq!(["ours", "theirs", "nobody"].map(|controller| route.by(controller)), [Some(3), Some(4), None]);
+    }
+}

@@ -1,0 +1,134 @@
+//! Filters a list of objects by kind, name, namespace and labels.
+
+use std::collections::BTreeSet;
+
+use gateway_api::envoy_gateway::extension::GroupVersionKind;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectMeta;
+
+use super::extension_kind::{EXTENSION, is_meant, known};
+use super::question::Kind;
+
+/// The filter of a list request.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Filter {
+    /// Only these kinds and, where a name is given, these objects; all if empty.
+    pub objects: Vec<(Kind, Option<String>)>,
+    /// Only this namespace (plus cluster-scoped objects); all namespaces if `None`.
+    pub namespace: Option<String>,
+    /// Only objects with these labels.
+    pub labels: Vec<LabelTerm>,
+}
+
+impl Filter {
+    /// The requested kinds whose objects serve no traffic by themselves.
+    pub(in crate::reports) fn used(&self) -> impl Iterator<Item = ObjectKind> {
+        let unasked = Kind::every().filter(|kind| self.objects.is_empty() && kind.is_listed());
+        let kinds = self.objects.iter().map(|(kind, _)| *kind).chain(unasked).filter_map(|kind| match kind {
+            Kind::Used(kind) => Some(kind),
+            _ => None,
+        });
+        kinds.collect::<BTreeSet<_>>().into_iter()
+    }
+
+    /// Resolves the extension types in the filter against the extension servers' `kinds`.
+    ///
+    /// # Errors
+    /// When a type is unknown; the message lists the valid ones.
+    pub fn among(mut self, kinds: &[GroupVersionKind]) -> Result<Self, String> {
+        for (_, name) in self.objects.iter_mut().filter(|(kind, _)| *kind == EXTENSION) {
+            *name = Some(known(name.as_deref().unwrap_or_default(), kinds)?);
+        }
+        Ok(self)
+    }
+
+    /// Whether the object of `kind` with this metadata matches the filter.
+    pub(in crate::reports) fn wants(&self, kind: Kind, metadata: &ObjectMeta) -> bool {
+        self.wants_called(kind, &metadata.name, metadata)
+    }
+
+    /// Like `wants`, but matches on `called` instead of `metadata.name`.
+    pub(in crate::reports) fn wants_called(&self, kind: Kind, called: &str, metadata: &ObjectMeta) -> bool {
+        let named = |(of, name): &(Kind, Option<String>)| {
+            *of == kind && name.as_ref().is_none_or(|name| is_meant(name, called))
+        };
+        (self.objects.is_empty() || self.objects.iter().any(named))
+            && self.namespace.as_ref().is_none_or(|wanted| {
+                !kind.is_namespaced() || metadata.namespace.as_deref().unwrap_or("default") == wanted
+            })
+            && self.labels.iter().all(|term| term.fits(&metadata.labels))
+    }
+}
+
+/// One term of a label selector.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LabelTerm {
+    /// `key=value`.
+    Equals(String, String),
+    /// `key!=value`.
+    Differs(String, String),
+    /// `key`.
+    Exists(String),
+    /// `!key`.
+    Absent(String),
+}
+
+impl LabelTerm {
+    /// Whether the labels match the term.
+    pub(in crate::reports) fn fits(&self, labels: &gateway_api::kubernetes::labels::Labels) -> bool {
+        match self {
+            Self::Equals(key, value) => labels.get(key) == Some(value.as_str()),
+            Self::Differs(key, value) => labels.get(key) != Some(value.as_str()),
+            Self::Exists(key) => labels.get(key).is_some(),
+            Self::Absent(key) => labels.get(key).is_none(),
+        }
+    }
+
+    /// The terms of a selector as kubectl takes it: `a=b,c!=d,e,!f`.
+    ///
+    /// # Errors
+    /// The term that can't be read.
+    pub fn parse_all(selector: &str) -> Result<Vec<Self>, String> {
+        let terms = selector.split(',').map(str::trim).filter(|term| !term.is_empty());
+        terms.map(Self::parse).collect()
+    }
+
+    fn parse(term: &str) -> Result<Self, String> {
+        let word = |text: &str| {
+            let text = text.trim();
+            let known = |c: char| c.is_ascii_alphanumeric() || "-_./".contains(c);
+            if text.chars().all(known) {
+                Ok(text.to_owned())
+            } else {
+                Err(format!("invalid label selector `{term}`; use key=value, key!=value, key or !key"))
+            }
+        };
+        if let Some((key, value)) = term.split_once("!=") {
+            return Ok(Self::Differs(word(key)?, word(value)?));
+        }
+        if let Some((key, value)) = term.split_once("==").or_else(|| term.split_once('=')) {
+            return Ok(Self::Equals(word(key)?, word(value)?));
+        }
+        match term.strip_prefix('!') {
+            Some(key) => Ok(Self::Absent(word(key)?)),
+            None => Ok(Self::Exists(word(term)?)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn selectors_are_read_as_kubectl_reads_them() {
+        let labels = [("app".to_owned(), "shop".to_owned())].into_iter().collect();
+        let fits =
+            |selector: &str| LabelTerm::parse_all(selector).map(|terms| terms.iter().all(|term| term.fits(&labels)));
+        assert_eq!(fits("app=shop,!beta"), Ok(true));
+        assert_eq!(fits("app==shop,app"), Ok(true));
+        assert_eq!(fits("app!=shop"), Ok(false));
+        assert_eq!(fits(""), Ok(true));
+        assert!(fits("app in (a)").is_err());
+    }
+}

@@ -1,0 +1,173 @@
+//! What graphs of manifests say.
+
+use gateway_api::config::Config;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_resources::{Resources, decode};
+use gateway_translate::decision::RouteKind;
+
+use super::picture::{file, inline};
+use super::*;
+use crate::reports::facts::sources::Sources;
+use crate::reports::filter::Filter;
+use crate::reports::question::Kind;
+use crate::reports::status::State;
+use gateway_pipeline as pipeline;
+
+const GATEWAY: &str = "\
+apiVersion: gateway.networking.k8s.io/v1
+kind: GatewayClass
+metadata: {name: eg}
+spec: {controllerName: gateway.envoyproxy.io/gatewayclass-controller}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: edge, namespace: infra}
+spec:
+  gatewayClassName: eg
+  listeners: [{name: http, port: 80, protocol: HTTP, allowedRoutes: {namespaces: {from: All}}}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: cart, namespace: shop}
+spec: {clusterIP: 10.96.0.1, ports: [{port: 80}]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: cart-1, namespace: shop, labels: {kubernetes.io/service-name: cart}}
+addressType: IPv4
+ports: [{port: 8080, protocol: TCP}]
+endpoints: [{addresses: [10.0.0.1], conditions: {ready: true}}]
+---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: SecurityPolicy
+metadata: {name: browsers, namespace: shop}
+spec:
+  targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: checkout}]
+  cors: {allowOrigins: ['https://www.example.com']}
+";
+
+fn route(name: &str, rules: &str) -> String {
+    format!(
+        "---\napiVersion: gateway.networking.k8s.io/v1\nkind: HTTPRoute\nmetadata: {{name: {name}, namespace: shop}}\n\
+         spec: {{parentRefs: [{{name: edge, namespace: infra}}], rules: [{rules}]}}\n"
+    )
+}
+
+fn to(path: &str, backend: &str) -> String {
+    format!(
+        "{{matches: [{{path: {{type: PathPrefix, value: '{path}'}}}}], backendRefs: [{{name: {backend}, port: 80}}]}}"
+    )
+}
+
+fn drawn(routes: &[String], filter: &Filter, readable: Readable, limit: usize) -> Graph {
+    let mut resources = Resources::default();
+    let decoded = decode::manifests("f", &(GATEWAY.to_owned() + &routes.concat()));
+    assert!(decoded.errors.is_empty(), "{:?}", decoded.errors);
+    decoded.objects.into_iter().for_each(|decoded| resources.insert(decoded.object));
+    let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
+    let sources = Sources::default();
+    let facts = Facts::new(&outcome, &sources, None);
+    graph(&facts, &Selection::new(&facts, filter, readable), limit)
+}
+
+fn everything(routes: &[String]) -> Graph {
+    drawn(routes, &Filter::default(), Readable::Everything, usize::MAX)
+}
+
+fn states(graph: &Graph) -> Vec<String> {
+    graph.nodes.iter().map(|node| format!("{} {}", node.id, node.state.name())).collect()
+}
+
+#[test]
+fn a_rule_and_a_backend_answer_for_themselves() {
+    let graph = everything(&[route("checkout", &format!("{}, {}", to("/cart", "cart"), to("/pay", "payment")))]);
+    let want = [
+        "GatewayClass/eg valid",
+        "Gateway/infra/edge valid",
+        "Gateway/infra/edge/listener/http valid",
+        "HTTPRoute/shop/checkout broken",
+        "HTTPRoute/shop/checkout/rule/1 broken",
+        "HTTPRoute/shop/checkout/rule/0 valid",
+        "Service/shop/payment:80 broken",
+        "Service/shop/cart:80 valid",
+        "SecurityPolicy/shop/browsers valid",
+    ];
+    assert_eq!(states(&graph), want);
+    let edges: Vec<String> = graph.edges.iter().map(|edge| format!("{} > {}", edge.from, edge.to)).collect();
+    assert!(edges.contains(&"HTTPRoute/shop/checkout > SecurityPolicy/shop/browsers".to_owned()), "{edges:?}");
+    assert!(edges.contains(&"HTTPRoute/shop/checkout/rule/0 > Service/shop/cart:80".to_owned()), "{edges:?}");
+    let rule = graph.nodes.iter().find(|node| node.id.ends_with("/rule/1")).unwrap();
+    assert_eq!((rule.name.as_str(), rule.detail.as_str()), ("rule 1", "PathPrefix /pay"));
+}
+
+#[test]
+fn a_route_that_no_listener_takes_hangs_on_the_gateway_and_ends_there() {
+    let lost = route("lost", &to("/", "cart")).replace("name: edge,", "name: edge, sectionName: https,");
+    let graph = everything(&[lost]);
+    let edge = |from: &str, to: &str| Edge { from: from.to_owned(), to: to.to_owned() };
+    assert!(graph.edges.contains(&edge("Gateway/infra/edge", "HTTPRoute/shop/lost")), "{:?}", graph.edges);
+    assert!(!graph.nodes.iter().any(|node| node.tier == Tier::Rule), "{:?}", states(&graph));
+}
+
+#[test]
+fn one_object_brings_what_it_stands_on_and_nothing_beside_it() {
+    let filter = Filter {
+        namespace: Some("shop".to_owned()),
+        objects: vec![(Kind::Route(RouteKind::Http), Some("home".to_owned()))],
+        ..Filter::default()
+    };
+    let routes = [route("home", &to("/", "cart")), route("checkout", &to("/cart", "cart"))];
+    let graph = drawn(&routes, &filter, Readable::Everything, usize::MAX);
+    let names: Vec<&str> = graph.nodes.iter().map(|node| node.name.as_str()).collect();
+    assert_eq!(names, ["eg", "infra/edge", "http", "shop/home", "rule 0", "shop/cart:80"]);
+}
+
+#[test]
+fn of_many_the_worst_are_shown_and_the_others_counted() {
+    let mut routes: Vec<String> =
+        (0..60).map(|number| route(&format!("r{number:02}"), &to(&format!("/{number}"), "cart"))).collect();
+    routes.push(route("zzz", &to("/", "gone")));
+    let graph = drawn(&routes, &Filter::default(), Readable::Everything, 10);
+    let of_tier = |tier| graph.nodes.iter().filter(|node| node.tier == tier).collect::<Vec<_>>();
+    let routes = of_tier(Tier::Route);
+    assert_eq!(routes.len(), 11);
+    // The policy is for a Route that isn't there.
+    let first: Vec<&str> = routes.iter().take(2).map(|route| route.name.as_str()).collect();
+    assert_eq!(first, ["shop/checkout", "shop/zzz"], "what is missing or broken comes first");
+    let more = routes[10];
+    assert_eq!((more.name.as_str(), more.why.as_str(), more.stands_for), ("52 more", "52 valid", Some(52)));
+    assert_eq!(of_tier(Tier::Rule).len(), 9, "only those of the Routes that are shown, of which one isn't there");
+    let picture = file(&graph);
+    let height: usize = picture.split("height=\"").nth(1).unwrap().split('"').next().unwrap().parse().unwrap();
+    assert!(height < 700, "{height}");
+}
+
+#[test]
+fn who_may_read_a_route_alone_learns_of_its_gateway_what_the_route_says() {
+    let own = (Kind::Route(RouteKind::Http), ObjectKey::new("shop", "home"));
+    let routes = [route("home", &to("/", "cart")), route("checkout", &to("/cart", "cart"))];
+    let graph = drawn(&routes, &Filter::default(), Readable::Only([own].into()), usize::MAX);
+    let gateway = graph.nodes.iter().find(|node| node.tier == Tier::Gateway).unwrap();
+    assert_eq!((gateway.state, gateway.why.as_str()), (State::Unknown, "you may not read Gateway infra/edge"));
+    let all = serde_json::to_string(&graph).unwrap();
+    assert!(!all.contains("checkout") && !all.contains("browsers") && !all.contains("GatewayClass"), "{all}");
+}
+
+#[test]
+fn what_people_write_stays_text_in_a_picture() {
+    let graph = everything(&[route("home", &to("/<b>\"&", "cart"))]);
+    for picture in [file(&graph), inline(&graph, &())] {
+        assert!(picture.contains("PathPrefix /&lt;b&gt;&quot;&amp;") && !picture.contains("<b>"), "{picture}");
+    }
+}
+
+#[test]
+fn a_route_that_another_controller_serves_too_is_ours() {
+    let other = "---\napiVersion: gateway.networking.k8s.io/v1\nkind: GatewayClass\nmetadata: {name: other}\n\
+                 spec: {controllerName: example.com/other}\n\
+                 ---\napiVersion: gateway.networking.k8s.io/v1\nkind: Gateway\nmetadata: {name: old, namespace: shop}\n\
+                 spec: {gatewayClassName: other, listeners: [{name: http, port: 80, protocol: HTTP}]}\n";
+    let on_both = route("checkout", &to("/", "cart")).replace("parentRefs: [", "parentRefs: [{name: old}, ");
+    let states = states(&everything(&[other.to_owned(), on_both]));
+    assert!(states.contains(&"HTTPRoute/shop/checkout valid".to_owned()), "{states:?}");
+}

@@ -1,0 +1,198 @@
+//! Layer 1 of a Route: which parents and listeners accept it, and why the others don't.
+
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_documents::similar::similar;
+use gateway_translate::decision::{ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment};
+use gateway_translate::fleets::fleet::ListenerContext;
+
+use super::listener_refusal::{Refusal, free_port, no_listener, refused_elsewhere};
+use super::parent_fault::{failed_gateway, foreign_class, gateways_to_name, no_such_gateway, unattached_set};
+use super::reference_fault::not_permitted;
+use crate::reports::facts::Facts;
+use crate::reports::findings as catalogue;
+use crate::reports::fix::Fix;
+use crate::reports::report::{Fact, Finding, Layer, LayerName, Severity, Subject};
+use crate::reports::words::{count, list};
+
+/// The label of the evidence that names a parent which does accept a Route.
+pub(in crate::reports) const ATTACHED: &str = "attached";
+
+/// The attachment layer for `parents` of `route`.
+pub(in crate::reports) fn layer(facts: &Facts<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Layer {
+    let subject = facts.subject(route.kind.kind(), &route.key);
+    if route.parents.is_empty() {
+        let finding = catalogue::NO_PARENTS
+            .found(subject.clone(), "spec.parentRefs is empty, so the Route isn't attached to any Gateway")
+            .at("spec.parentRefs")
+            .fixes(gateways_to_name(facts, &subject, None));
+        return Layer::no(LayerName::Attachment, "the Route has no parentRefs", vec![finding]);
+    }
+    let mut findings = Vec::new();
+    let mut attached = Vec::new();
+    let mut summary = None;
+    for parent in parents {
+        match refusal(facts, route, parent, &subject) {
+            Some(refusal) => {
+                summary.get_or_insert(refusal.summary);
+                findings.extend(refusal.findings);
+            }
+            None => {
+                attached.push(where_attached(parent));
+                findings.extend(refused_elsewhere(facts, route, parent, &subject));
+            }
+        }
+        findings.extend(not_permitted(facts, route, parent));
+    }
+    findings.dedup();
+    findings.sort_by_key(|finding| finding.severity);
+    let Some(worst) = findings.first().filter(|finding| finding.severity == Severity::Error) else {
+        return Layer { findings, ..Layer::yes(LayerName::Attachment, attached.join("; ")) };
+    };
+    let summary = match summary {
+        Some(summary) if attached.is_empty() => summary,
+        Some(summary) => {
+            format!("{} of {}: {summary}", parents.len() - attached.len(), count(parents.len(), "parentRef"))
+        }
+        // The only errors left are references that no ReferenceGrant permits.
+        None => {
+            let refers = worst.evidence.iter().find(|fact| fact.label == "refers to");
+            let what = refers.map_or("a referenced object", |fact| fact.text.split(',').next().unwrap_or_default());
+            format!("attached, but not permitted to use {what}")
+        }
+    };
+    let mut layer = Layer::no(LayerName::Attachment, summary, findings);
+    layer.evidence.extend(attached.into_iter().map(|place| Fact::new(ATTACHED, place)));
+    layer
+}
+
+/// `infra/edge, listener https (443): shop.example.com`.
+fn where_attached(parent: &ParentDecision) -> String {
+    let ParentOutcome::Ours { parent: named, .. } = &parent.outcome else { return String::new() };
+    let places: Vec<String> = parent
+        .attachments()
+        .map(|(listener, hostnames, _)| {
+            let hostnames = match hostnames {
+                [one] if one == "*" => "every hostname".to_owned(),
+                names => list(names, "and"),
+            };
+            format!("listener {} ({}): {hostnames}", listener.listener, listener.port)
+        })
+        .collect();
+    format!("{}, {}", named.key, places.join(", "))
+}
+
+/// Why `parent` doesn't accept the Route; `None` if at least one listener without a conflict does.
+fn refusal(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision, subject: &Subject) -> Option<Refusal> {
+    let path = format!("spec.parentRefs[{}]", parent.index);
+    let one = |summary: String, finding: Finding| Some(Refusal { summary, findings: vec![finding] });
+    match &parent.outcome {
+        ParentOutcome::ForeignKind => {
+            let kind = parent.parent.kind.as_deref().unwrap_or("Gateway");
+            let cause = format!("the kind of the parent {kind} {} isn't supported", parent.parent.name);
+            let finding = catalogue::PARENT_KIND_NOT_SERVED
+                .found(subject.clone(), cause)
+                .at(format!("{path}.kind"))
+                .fixes(gateways_to_name(facts, subject, Some(parent.index)));
+            one(format!("its parent is a {kind}, which isn't supported"), finding)
+        }
+        ParentOutcome::UnattachedSet { set } => {
+            let (summary, finding) = unattached_set(facts, set).unwrap_or_else(|| {
+                let words = format!("there is no ListenerSet {set}");
+                let finding =
+                    catalogue::NO_SUCH_GATEWAY.found(subject.clone(), words.clone()).at(format!("{path}.name"));
+                let sets = facts.outcome.resources.listener_sets();
+                let known = sets.in_namespace(&set.namespace).map(|it| it.metadata.name.as_str());
+                let near = similar(&set.name, known)
+                    .first()
+                    .map(|name| Fix::set(subject, &format!("{path}.name"), *name).meaning(name));
+                (words, finding.fixes(near).fix(format!("create ListenerSet {set}")))
+            });
+            one(summary, finding)
+        }
+        ParentOutcome::NoSuchGateway { gateway } => {
+            let (summary, finding) = no_such_gateway(facts, subject, &path, &parent.parent, gateway);
+            one(summary, finding)
+        }
+        ParentOutcome::ForeignClass { gateway, class } => {
+            let (summary, finding) = foreign_class(facts, gateway, class);
+            one(summary, finding)
+        }
+        ParentOutcome::FailedGateway { gateway } => {
+            one(format!("Gateway {gateway} can't be used"), failed_gateway(facts, gateway))
+        }
+        ParentOutcome::Ours { parent: named, gateway, ir_key: _, listeners } => {
+            let conflicts = listener_conflicts(facts, gateway, listeners);
+            let mut fit =
+                listeners.iter().filter(|listener| matches!(listener.outcome, ListenerOutcome::Attached { .. }));
+            if fit.clone().next().is_none() {
+                return Some(no_listener(facts, route, parent, (named, gateway), listeners, subject));
+            }
+            let in_conflict = |name: &str| conflicts.iter().any(|(listener, _)| listener == name);
+            if fit.all(|listener| in_conflict(&listener.listener)) {
+                let names = conflicts.iter().map(|(listener, _)| listener.as_str());
+                return Some(Refusal {
+                    summary: format!(
+                        "listener {} of {} is in conflict with another listener",
+                        list(names, "and"),
+                        named.key
+                    ),
+                    findings: conflicts.into_iter().map(|(_, finding)| finding).collect(),
+                });
+            }
+            None
+        }
+    }
+}
+
+/// The listeners a Route is attached to that are in conflict with others, each with its finding.
+fn listener_conflicts(
+    facts: &Facts<'_>,
+    gateway: &ObjectKey,
+    listeners: &[ListenerDecision],
+) -> Vec<(String, Finding)> {
+    let Some(context) = facts.outcome.translation.gateway(gateway) else { return Vec::new() };
+    let attached = |ir_name: &str| {
+        listeners.iter().any(|other| {
+            &*other.ir_name == ir_name
+                && matches!(other.outcome, ListenerOutcome::Attached { listener_ready: false, .. })
+        })
+    };
+    let conflicted = context.listeners.iter().filter(|listener| attached(&listener.ir_name));
+    conflicted.flat_map(|listener| conflict(facts, gateway, listener)).collect()
+}
+
+/// The finding on a listener that is in conflict with another one.
+pub(in crate::reports) fn conflict(
+    facts: &Facts<'_>,
+    gateway: &ObjectKey,
+    listener: &ListenerContext,
+) -> Option<(String, Finding)> {
+    let fault = listener.faults.iter().find(|fault| is_conflict(fault.reason))?;
+    let (name, port) = (&listener.listener.name, listener.listener.port);
+    let context = facts.outcome.translation.gateway(gateway)?;
+    let own = context.listeners_of(&listener.parent);
+    let shares = |other: &ListenerContext| {
+        other.listener.port == port && other.faults.iter().any(|fault| is_conflict(fault.reason))
+    };
+    // Suggest moving the last listener, since the others came first.
+    let last = own.iter().rposition(shares)?;
+    let (subject, place) = (stands_in(facts, listener), format!("spec.listeners[{last}]"));
+    let of_hostnames = fault.reason == "HostnameConflict";
+    let finding = catalogue::LISTENER_CONFLICT
+        .found(subject.clone(), format!("listener {name}: {}", fault.message))
+        .at(format!("{place}.{}", if of_hostnames { "hostname" } else { "port" }))
+        .fact("reason", fault.reason)
+        .fixes(free_port(facts, port).map(|free| Fix::set(&subject, &format!("{place}.port"), free)));
+    let own_hostname = of_hostnames.then(|| Fix::from(format!("give listener {name} a unique hostname")));
+    Some((name.clone(), finding.fixes(own_hostname)))
+}
+
+/// The Gateway or ListenerSet that declares a listener, as reports name it.
+pub(super) fn stands_in(facts: &Facts<'_>, listener: &ListenerContext) -> Subject {
+    facts.subject(listener.parent.kind.kind(), &listener.parent.key)
+}
+
+/// Whether a listener condition with this reason means a conflict with another listener.
+pub(super) fn is_conflict(reason: &str) -> bool {
+    matches!(reason, "HostnameConflict" | "ProtocolConflict" | "PortUnavailable")
+}

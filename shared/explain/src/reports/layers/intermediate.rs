@@ -1,0 +1,328 @@
+//! Layer 2 of a Route: the IR listeners, routes and destinations generated from it, and what was dropped.
+
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use gateway_api::backend::Backend;
+use gateway_api::diagnostic::{Diagnostic, Origin};
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_api::kubernetes::secret::TLS_SECRET_TYPE;
+use gateway_ir::destination::{BackendCluster, DestinationSetting, RouteDestination};
+use gateway_ir::metadata::ResourceMetadata;
+use gateway_translate::backends::backend;
+use gateway_translate::decision::{
+    Layer4Route, ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment,
+};
+use gateway_translate::fleets::fleet::ListenerContext;
+use serde_json::Value;
+
+use super::attachment::{is_conflict, stands_in};
+use super::remedy::grant;
+use super::{reference_fault, shadow, weights};
+use crate::reports::checks;
+use crate::reports::facts::provenance::destinations;
+use crate::reports::facts::{Facts, value_at};
+use crate::reports::findings as catalogue;
+use crate::reports::fix::Fix;
+use crate::reports::report::{Fact, Finding, Layer, LayerName, Severity, Subject};
+use crate::reports::subjects::policy;
+use crate::reports::words::{count, list};
+
+/// Counts of the IR generated from a Route in one fleet.
+#[derive(Default)]
+struct Tally<'a> {
+    routes: usize,
+    destinations: BTreeSet<&'a str>,
+    endpoints: usize,
+}
+
+/// The IR layer for `parents` of `route`.
+pub(in crate::reports) fn layer(facts: &Facts<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Layer {
+    let mut fleets: BTreeMap<&Arc<str>, Tally<'_>> = BTreeMap::new();
+    let mut findings = Vec::new();
+    for parent in parents {
+        let ParentOutcome::Ours { parent: _, gateway, ir_key, listeners } = &parent.outcome else { continue };
+        findings.extend(policy::closing(facts, parent));
+        for listener in listeners {
+            let ListenerOutcome::Attached { listener_ready, routes, layer4, hostnames: _ } = &listener.outcome else {
+                continue;
+            };
+            if !listener_ready {
+                // A Route that works on one port is still reported as broken on another that isn't ready.
+                findings.extend(listener_findings(facts, gateway, &listener.ir_name));
+                continue;
+            }
+            let tally = fleets.entry(ir_key).or_default();
+            tally.routes += routes.len() + usize::from(layer4.is_some());
+            let below_http = layer4.as_ref().and_then(Layer4Route::destination);
+            for destination in routes.iter().flat_map(|route| destinations(route)).chain(below_http) {
+                if tally.destinations.insert(&destination.name) {
+                    tally.endpoints += settings(listener, destination)
+                        .map(|setting| setting.endpoints.iter().filter(|endpoint| !endpoint.draining).count())
+                        .sum::<usize>();
+                }
+            }
+        }
+        findings.extend(without_ready_endpoints(facts, route, parent));
+        findings.extend(without_effect(facts, parent));
+        findings.extend(checks::of_route(facts, route, parent));
+        findings.extend(unencrypted_datagrams(facts, route, parent));
+        findings.extend(reference_fault::others(facts, route, parent));
+    }
+    if parents.iter().any(|parent| matches!(parent.outcome, ParentOutcome::Ours { .. })) {
+        findings.extend(weights::without_a_share(facts, route));
+        findings.extend(shadow::findings(facts, route, parents));
+    }
+    findings.dedup();
+    findings.sort_by_key(|finding| finding.severity);
+    let became: Vec<String> = fleets.iter().map(|(ir_key, tally)| in_words(ir_key, tally)).collect();
+    let broken = findings.iter().any(|finding| finding.severity == Severity::Error);
+    if !broken && let Some(open) = findings.iter().find(|finding| finding.code == catalogue::NOT_ASKED.code()) {
+        let reason = open.cause.clone();
+        return Layer { findings, ..Layer::unknown(LayerName::Ir, &reason) };
+    }
+    if !broken && fleets.values().any(|tally| tally.routes > 0) {
+        let mut layer = Layer::yes(LayerName::Ir, became.join("; "));
+        layer.findings = findings;
+        return layer;
+    }
+    if !broken {
+        let finding = catalogue::NO_ROUTES
+            .found(facts.subject(route.kind.kind(), &route.key), "no rule of the Route is programmed on any listener")
+            .at("spec.rules")
+            .fix(catalogue::NO_ROUTES.fix);
+        findings.insert(0, finding);
+    }
+    let summary = summary(&findings);
+    let mut layer = Layer::no(LayerName::Ir, summary, findings);
+    layer.evidence.extend(became.into_iter().map(|text| Fact::new("became", text)));
+    layer
+}
+
+/// The backends of a destination on a listener, including those in shared clusters.
+fn settings<'d>(
+    listener: &'d ListenerDecision,
+    destination: &'d RouteDestination,
+) -> impl Iterator<Item = &'d DestinationSetting> {
+    let is_used = |cluster: &BackendCluster| destination.backend_cluster_refs.iter().any(|it| it.name == cluster.name);
+    let shared = listener.clusters.iter().filter(move |cluster| is_used(cluster));
+    destination.settings.iter().chain(shared.filter_map(|cluster| cluster.setting.as_ref()))
+}
+
+/// A finding for each backend that has endpoints, none of them ready: Envoy gets them as draining.
+fn without_ready_endpoints(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
+    let subject = || facts.subject(route.kind.kind(), &route.key);
+    let manifest = LazyCell::new(|| facts.route_manifest(route.kind, &route.key));
+    let mut findings = Vec::new();
+    let routes = parent.attachments().flat_map(|(listener, _, routes)| routes.iter().map(move |it| (listener, it)));
+    let below_http = parent.below_http().filter_map(|(listener, route)| Some((listener, route.destination()?)));
+    let of_routes = routes.flat_map(|(listener, route)| destinations(route).map(move |it| (listener, it)));
+    for (listener, destination) in of_routes.chain(below_http) {
+        let idle = |setting: &&DestinationSetting| {
+            !setting.endpoints.is_empty() && setting.endpoints.iter().all(|endpoint| endpoint.draining)
+        };
+        let is_partly_served =
+            settings(listener, destination).any(|setting| !setting.endpoints.is_empty() && !idle(&setting));
+        for setting in settings(listener, destination).filter(idle) {
+            let name = setting.metadata.as_ref().map_or_else(
+                || setting.name.to_string(),
+                |metadata| format!("{} {}/{}", metadata.kind, metadata.namespace, metadata.name),
+            );
+            let total = setting.endpoints.len();
+            let finding = catalogue::NO_READY_ENDPOINTS
+                .found(subject(), format!("none of the {} of {name} is ready", count(total, "endpoint")));
+            let finding =
+                Finding { path: setting.metadata.as_ref().and_then(|it| reference_to(&manifest, it)), ..finding }
+                    .fact("refers to", name.clone())
+                    .fix(format!("check why no pod of {name} is ready"));
+            let finding = if is_partly_served { Finding { severity: Severity::Warning, ..finding } } else { finding };
+            if !findings.contains(&finding) {
+                findings.push(finding);
+            }
+        }
+    }
+    findings
+}
+
+/// Findings for settings that have no effect on the Backends that a Route sends to.
+fn without_effect(facts: &Facts<'_>, parent: &ParentDecision) -> Vec<Finding> {
+    let routes = parent.attachments().flat_map(|(_, _, routes)| routes);
+    let below_http = parent.below_http().filter_map(|(_, route)| route.destination());
+    let settings = routes.flat_map(|route| destinations(route)).chain(below_http).flat_map(|it| &it.settings);
+    let of_backends = settings.filter_map(|it| it.metadata.as_ref()).filter(|it| &*it.kind == Backend::KIND);
+    let keys: BTreeSet<ObjectKey> = of_backends.map(|it| ObjectKey::new(&it.namespace, &it.name)).collect();
+    let backends = keys.iter().filter_map(|key| facts.outcome.resources.backends().get(key));
+    let found = |backend: &Arc<Backend>| {
+        let subject = facts.subject(Backend::KIND, &backend.key());
+        let path = format!("spec.{}", backend::without_effect(&backend.spec)?);
+        let finding = catalogue::NO_EFFECT_YET.found(subject, format!("{path} has no effect"));
+        Some(finding.at(path).fix("no action is needed unless you rely on this setting"))
+    };
+    backends.filter_map(found).collect()
+}
+
+/// Findings for backends of a UDPRoute that have TLS configured, which only applies to TCP connections (GEP-1897).
+fn unencrypted_datagrams(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
+    let of_udp = parent.below_http().filter(|(_, it)| matches!(it, Layer4Route::Udp(_)));
+    let backends = of_udp.filter_map(|(listener, it)| Some(settings(listener, it.destination()?))).flatten();
+    let found = |backend: &ResourceMetadata| {
+        let ResourceMetadata { kind, namespace, name, .. } = backend;
+        let cause =
+            format!("UDP traffic to {kind} {namespace}/{name} is unencrypted: its TLS settings apply only to TCP");
+        let finding = catalogue::NO_EFFECT_YET.found(facts.subject(route.kind.kind(), &route.key), cause);
+        let path = reference_to(&facts.route_manifest(route.kind, &route.key), backend);
+        Finding { path, ..finding }
+            .fix("encrypt the traffic in the client and backend, and configure TLS on TCP ports only")
+    };
+    backends.filter(|it| it.tls.is_some()).filter_map(|it| it.metadata.as_deref()).map(found).collect()
+}
+
+/// The field path of the backendRef in a Route's manifest that matches `metadata`.
+fn reference_to(manifest: &Value, metadata: &ResourceMetadata) -> Option<String> {
+    let own = value_at(manifest, "metadata.namespace").and_then(Value::as_str).unwrap_or("default");
+    let is_it = |reference: &Value| {
+        let text = |field: &str| reference.get(field).and_then(Value::as_str);
+        text("name") == Some(&*metadata.name)
+            && text("namespace").unwrap_or(own) == &*metadata.namespace
+            && text("kind").unwrap_or("Service") == &*metadata.kind
+            && (metadata.section_name.is_empty()
+                || reference.get("port").and_then(Value::as_i64) == metadata.section_name.parse().ok())
+    };
+    let rules = value_at(manifest, "spec.rules").and_then(Value::as_array)?;
+    rules.iter().enumerate().find_map(|(rule, it)| {
+        let backend = it.get("backendRefs").and_then(Value::as_array)?.iter().position(is_it)?;
+        Some(format!("spec.rules[{rule}].backendRefs[{backend}].name"))
+    })
+}
+
+/// `infra/edge: 2 routes to 1 destination with 3 endpoints`.
+fn in_words(ir_key: &str, tally: &Tally<'_>) -> String {
+    let Tally { routes, destinations, endpoints } = tally;
+    if *routes == 0 {
+        return format!("{ir_key}: no route");
+    }
+    let routes = count(*routes, "route");
+    match destinations.len() {
+        0 => format!("{ir_key}: {routes} without a destination"),
+        number => {
+            format!("{ir_key}: {routes} to {} with {}", count(number, "destination"), count(*endpoints, "endpoint"))
+        }
+    }
+}
+
+/// The first finding in a few words.
+fn summary(findings: &[Finding]) -> String {
+    let Some(first) = findings.first() else { return String::new() };
+    let refers = first.evidence.iter().find(|fact| fact.label == "refers to");
+    let what = catalogue::CATALOGUE.iter().find(|definition| definition.code() == first.code);
+    let title = what.map_or("unknown error", |definition| definition.title);
+    let more = match findings.len() {
+        1 => String::new(),
+        number => format!(", and {} more", number - 1),
+    };
+    let mut title_words = title.chars();
+    let title: String = title_words.next().into_iter().flat_map(char::to_lowercase).chain(title_words).collect();
+    match refers {
+        Some(fact) => format!("{title}: {}{more}", fact.text),
+        None => format!("{title}{more}"),
+    }
+}
+
+/// The findings that keep a listener from being served, except conflicts, which layer 1 reports.
+pub(in crate::reports) fn listener_findings(facts: &Facts<'_>, gateway: &ObjectKey, ir_name: &str) -> Vec<Finding> {
+    let context = facts.outcome.translation.gateway(gateway);
+    let Some(listener) = context.and_then(|context| context.listeners.iter().find(|l| &*l.ir_name == ir_name)) else {
+        return Vec::new();
+    };
+    let name = &listener.listener.name;
+    let faults: Vec<&Diagnostic> = listener.faults.iter().filter(|fault| !is_conflict(fault.reason)).collect();
+    if faults.is_empty() && !listener.ready {
+        return vec![super::attachment::conflict(facts, gateway, listener).map_or_else(
+            || {
+                catalogue::LISTENER_NOT_READY
+                    .found(stands_in(facts, listener), format!("listener {name} isn't ready"))
+                    .fix(format!("kubectl gateway explain gateway/{} -n {}", gateway.name, gateway.namespace))
+            },
+            |(_, finding)| finding,
+        )];
+    }
+    faults.into_iter().map(|fault| listener_fault(facts, gateway, listener, fault)).collect()
+}
+
+/// The finding on one fault of a listener.
+fn listener_fault(facts: &Facts<'_>, gateway: &ObjectKey, listener: &ListenerContext, fault: &Diagnostic) -> Finding {
+    let name = &listener.listener.name;
+    let path = fault.path.to_string();
+    let found = |definition: catalogue::Definition| {
+        definition.found(stands_in(facts, listener), format!("listener {name}: {}", fault.message)).at(path.clone())
+    };
+    let on_parent = stands_in(facts, listener);
+    let Some(secret) = certificate(facts, &on_parent, &path) else {
+        let fix = match path.strip_suffix(".kind").or_else(|| path.strip_suffix(".group")) {
+            Some(kind) if kind.contains(".allowedRoutes.kinds[") => Fix::remove(&on_parent, kind),
+            _ => format!("correct `{path}`").into(),
+        };
+        return found(catalogue::LISTENER_NOT_READY).fact("reason", fault.reason).fix(fix);
+    };
+    let finding = match fault.origin.as_deref() {
+        Some(Origin { kind, key, path }) => {
+            let subject = facts.subject(kind, key);
+            let cause = format!("listener {name} of {gateway}: {}", fault.message);
+            let finding = catalogue::CERTIFICATE_INVALID.found(subject.clone(), cause);
+            if path.is_root() {
+                finding.fix(format!(
+                    "replace tls.crt and tls.key of Secret {key} with a matching pair that hasn't expired"
+                ))
+            } else {
+                let set = Fix::set(&subject, &path.to_string(), TLS_SECRET_TYPE);
+                finding
+                    .at(path.to_string())
+                    .fix(set.with("by recreating the Secret if it is in a cluster (its type is immutable)"))
+            }
+        }
+        None if fault.reason == "RefNotPermitted" => found(catalogue::CERTIFICATE_NOT_PERMITTED).fix(grant(
+            &secret.namespace,
+            ("gateway.networking.k8s.io", &on_parent.kind, &on_parent.namespace),
+            ("", "Secret", &secret.name),
+        )),
+        None => {
+            let ObjectKey { namespace, name } = &secret;
+            let near = facts.near("Secret", &secret);
+            let near = near.map(|near| {
+                Fix::set(&on_parent, &format!("{path}.name"), &*near.name).meaning(&format!("Secret {}", near.name))
+            });
+            found(catalogue::NO_SUCH_CERTIFICATE)
+                .fixes(near)
+                .fix(format!("kubectl create secret tls {name} -n {namespace} --cert=FILE --key=FILE"))
+        }
+    };
+    finding.fact("refers to", format!("Secret {secret}"))
+}
+
+/// The Secret that the certificate reference at `path` of a Gateway or ListenerSet names.
+fn certificate(facts: &Facts<'_>, parent: &Subject, path: &str) -> Option<ObjectKey> {
+    if !path.contains("tls") {
+        return None;
+    }
+    let key = ObjectKey::new(&parent.namespace, &parent.name);
+    let manifest = facts.outcome.resources.get(&parent.kind, &key)?.manifest().ok()?;
+    let (_, reference) = crate::reports::facts::reference_at(&manifest, path)?;
+    let text = |field: &str| reference.get(field).and_then(Value::as_str);
+    Some(ObjectKey::new(text("namespace").unwrap_or(&parent.namespace), text("name")?))
+}
+
+/// Summarizes the IR of whole fleets: the number of listeners and routes.
+pub(in crate::reports) fn fleets_in_words(facts: &Facts<'_>, ir_keys: &[Arc<str>]) -> String {
+    let words = ir_keys.iter().map(|key| match facts.outcome.translation.xds.get(key) {
+        Some(ir) => {
+            let listeners = ir.http.len() + ir.tcp.len() + ir.udp.len();
+            let routes: usize = ir.http.iter().map(|listener| listener.routes.len()).sum();
+            let below_http = ir.tcp.iter().map(|listener| listener.routes.len()).sum::<usize>();
+            let routes = routes + below_http + ir.udp.iter().filter(|listener| listener.route.is_some()).count();
+            format!("{key}: {} with {}", count(listeners, "listener"), count(routes, "route"))
+        }
+        None => format!("{key}: nothing"),
+    });
+    list(words, "and")
+}

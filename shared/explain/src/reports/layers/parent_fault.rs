@@ -1,0 +1,294 @@
+//! Faults of a Route's parent Gateway or its class, found before any listener is considered.
+
+use gateway_api::diagnostic::Diagnostic;
+use gateway_api::gateway_api::gateway::Gateway;
+use gateway_api::gateway_api::gateway::listener_set::ListenerSet;
+use gateway_api::gateway_api::references::ParentReference;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_documents::similar::similar;
+use gateway_translate::fleets::classes::ClassDecision;
+use gateway_translate::parent::Parent;
+use serde_json::{Value, json};
+
+use crate::reports::facts::Facts;
+use crate::reports::findings::{self as catalogue, Definition};
+use crate::reports::fix::Fix;
+use crate::reports::question::Kind;
+use crate::reports::report::{Finding, Subject};
+use crate::reports::words::list;
+
+/// The maximum number of candidate objects to suggest.
+const OFFERED: usize = 3;
+
+/// Fixes that attach a Route to a candidate Gateway, through the parentRef at `index` or a new one.
+pub(super) fn gateways_to_name(facts: &Facts<'_>, route: &Subject, index: Option<usize>) -> Vec<Fix> {
+    let translation = &facts.outcome.translation;
+    let all = facts.outcome.resources.gateways().iter().map(|gateway| gateway.key());
+    let ours = facts.nameable(Kind::Gateway.plural(), all.filter(|key| translation.gateway(key).is_some()));
+    let named = |key: &ObjectKey| {
+        let reference = json!({"name": &*key.name, "namespace": &*key.namespace});
+        let fix = match index {
+            Some(index) => Fix::set(route, &format!("spec.parentRefs[{index}]"), reference),
+            None => Fix::set(route, "spec.parentRefs", json!([reference])),
+        };
+        fix.with(&format!("to attach it to Gateway {key}"))
+    };
+    if ours.is_empty() {
+        return vec!["create a Gateway, and add it to `spec.parentRefs`".into()];
+    }
+    ours.iter().take(OFFERED).map(named).collect()
+}
+
+/// The finding, with suggestions, that the Gateway named by `reference` at `path` of `subject` doesn't exist.
+pub(super) fn no_such_gateway(
+    facts: &Facts<'_>,
+    subject: &Subject,
+    path: &str,
+    reference: &ParentReference,
+    gateway: &ObjectKey,
+) -> (String, Finding) {
+    let summary = format!("there is no Gateway {gateway}");
+    let finding = catalogue::NO_SUCH_GATEWAY.found(subject.clone(), summary.clone()).at(path);
+    (summary, gateway_hints(facts, subject, path, reference, gateway, finding))
+}
+
+/// Adds suggestions to the finding for a missing Gateway.
+fn gateway_hints(
+    facts: &Facts<'_>,
+    route: &Subject,
+    path: &str,
+    reference: &ParentReference,
+    gateway: &ObjectKey,
+    finding: Finding,
+) -> Finding {
+    if route.kind != ListenerSet::KIND && facts.outcome.resources.listener_sets().get(gateway).is_some() {
+        let kind = format!("{path}.kind");
+        let finding = finding.at(kind.clone()).fact("seen", format!("ListenerSet {gateway}"));
+        return finding.fix(Fix::set(route, &kind, ListenerSet::KIND).meaning(ListenerSet::KIND));
+    }
+    let all = facts.outcome.resources.gateways().iter().map(|gateway| gateway.key());
+    let gateways = facts.nameable(Kind::Gateway.plural(), all);
+    let elsewhere = gateways.iter().find(|other| other.name == gateway.name);
+    if let Some(other) = elsewhere {
+        let said = if reference.namespace.is_some() { "names another namespace" } else { "names no namespace" };
+        let namespace = Fix::set(route, &format!("{path}.namespace"), &*other.namespace);
+        return finding
+            .at(format!("{path}.namespace"))
+            .fact("seen", format!("Gateway {other}; the parentRef {said}"))
+            .fix(namespace.with(&format!("if you meant Gateway {other}")));
+    }
+    let finding = finding.at(format!("{path}.name"));
+    let near = similar(&gateway.name, gateways.iter().filter(|o| o.namespace == gateway.namespace).map(|o| &*o.name));
+    if let Some(name) = near.first() {
+        return finding.fix(Fix::set(route, &format!("{path}.name"), *name).meaning(name));
+    }
+    let finding = match gateways.len() {
+        0 => finding.fact("seen", facts.none_of("Gateway")),
+        _ => finding.fact("seen", format!("Gateway {}", list(gateways.iter().map(ToString::to_string), "and"))),
+    };
+    let other = |key: &ObjectKey| {
+        let reference = json!({"name": &*key.name, "namespace": &*key.namespace});
+        Fix::set(route, path, reference).with(&format!("if you meant Gateway {key}"))
+    };
+    let others: Vec<Fix> = gateways.iter().take(OFFERED).map(other).collect();
+    finding.fixes(others).fix(format!("create Gateway {gateway}"))
+}
+
+/// Why the ListenerSet `key` isn't attached to a Gateway; `None` if it is.
+pub(in crate::reports) fn unattached_set(facts: &Facts<'_>, key: &ObjectKey) -> Option<(String, Finding)> {
+    let set = facts.outcome.resources.listener_sets().get(key)?;
+    let subject = facts.subject(ListenerSet::KIND, key);
+    let Some(gateway) = set.gateway() else {
+        let words = format!("the parent kind of ListenerSet {key} isn't supported");
+        let finding = catalogue::PARENT_KIND_NOT_SERVED.found(subject, words.clone()).at("spec.parentRef.kind");
+        return Some((words, finding.fix("refer to a Gateway in `spec.parentRef`")));
+    };
+    let Some(context) = facts.outcome.translation.gateway(&gateway) else {
+        return Some(match facts.outcome.resources.gateways().get(&gateway) {
+            Some(other) => foreign_class(facts, &gateway, &other.spec.gateway_class_name),
+            None => no_such_gateway(facts, &subject, "spec.parentRef", &set.spec.parent_ref, &gateway),
+        });
+    };
+    if context.failed.is_some() {
+        return Some((format!("Gateway {gateway} can't be used"), failed_gateway(facts, &gateway)));
+    }
+    if context.has(&Parent::listener_set(key.clone())) {
+        return None;
+    }
+    let words = format!("Gateway {gateway} doesn't allow ListenerSets from namespace {}", key.namespace);
+    let on_gateway = facts.subject(Gateway::KIND, &gateway);
+    let path = "spec.allowedListeners.namespaces";
+    let from = if key.namespace == gateway.namespace { "Same" } else { "All" };
+    let allow = Fix::set(&on_gateway, path, json!({"from": from}));
+    let finding = catalogue::NAMESPACE_NOT_ALLOWED.found(on_gateway, words.clone()).at(path);
+    let finding = finding.fact("asked", format!("namespace {}, of ListenerSet {key}", key.namespace));
+    Some((
+        words,
+        finding.fix(if from == "All" { allow.with("to allow ListenerSets from every namespace") } else { allow }),
+    ))
+}
+
+/// Why a Gateway's class isn't served: it belongs to another controller, doesn't exist, or is ours but not accepted.
+pub(in crate::reports) fn foreign_class(facts: &Facts<'_>, gateway: &ObjectKey, class: &str) -> (String, Finding) {
+    let resources = &facts.outcome.resources;
+    let on_gateway = facts.subject("Gateway", gateway);
+    let path = "spec.gatewayClassName";
+    let is_real = |name: &&str| !facts.is_stand_in(Kind::GatewayClass.row(), &ObjectKey::cluster(name));
+    let classes: Vec<&str> = facts.outcome.translation.classes.keys().map(|name| &**name).filter(is_real).collect();
+    let near = similar(class, classes.iter().copied());
+    let Some(object) = resources.gateway_classes().get(&ObjectKey::new("", class)) else {
+        let finding = catalogue::NO_SUCH_CLASS
+            .found(on_gateway.clone(), format!("Gateway {gateway} refers to GatewayClass {class}, which doesn't exist"))
+            .at(path);
+        let finding = match near.first() {
+            Some(name) => finding.fix(Fix::set(&on_gateway, path, *name).meaning(name)),
+            None => finding.fixes(classes.iter().take(OFFERED).map(|name| Fix::set(&on_gateway, path, *name))),
+        };
+        let finding = finding.fix(Fix::create(json!({
+            "apiVersion": "gateway.networking.k8s.io/v1",
+            "kind": "GatewayClass",
+            "metadata": {"name": class},
+            "spec": {"controllerName": facts.outcome.config.controller_name},
+        })));
+        return (format!("Gateway {gateway} has a class that doesn't exist: {class}"), finding);
+    };
+    if facts.outcome.translation.classes.contains_key(class) {
+        return (format!("GatewayClass {class} of Gateway {gateway} isn't accepted"), refused_class(facts, class));
+    }
+    let controller = &object.spec.controller_name;
+    let ours = &facts.outcome.config.controller_name;
+    if is_misspelling(controller, ours) {
+        let subject = facts.subject("GatewayClass", &ObjectKey::new("", class));
+        let finding = catalogue::FOREIGN_CLASS
+            .found(subject.clone(), format!("its controllerName {controller} looks like a misspelling of {ours}"))
+            .at("spec.controllerName")
+            .fix(
+                Fix::set(&subject, "spec.controllerName", &**ours)
+                    .with("by recreating the GatewayClass if it is in a cluster (the field is immutable)"),
+            );
+        return (format!("GatewayClass {class} of Gateway {gateway} has a different controllerName"), finding);
+    }
+    if classes.is_empty() {
+        // No class is ours: either this one was meant to be, or the configuration has the wrong controller name.
+        let subject = facts.subject("GatewayClass", &ObjectKey::cluster(class));
+        let finding = catalogue::FOREIGN_CLASS
+            .found(
+                subject.clone(),
+                format!("its controllerName is {controller}, but this controller is {ours} and has no GatewayClass"),
+            )
+            .at("spec.controllerName")
+            .fix(
+                Fix::set(&subject, "spec.controllerName", &**ours)
+                    .with("by recreating the GatewayClass if it is in a cluster (the field is immutable)"),
+            )
+            .fix(format!("or set `gateway.controllerName: {controller}` in the agent's configuration"));
+        return (format!("Gateway {gateway} belongs to another controller: {controller}"), finding);
+    }
+    let finding = catalogue::FOREIGN_CLASS
+        .found(
+            on_gateway.clone(),
+            format!(
+                "GatewayClass {class} belongs to the controller {controller}, so this controller ignores Gateway \
+                 {gateway}"
+            ),
+        )
+        .at(path)
+        .fixes(
+            classes
+                .iter()
+                .take(OFFERED)
+                .map(|name| Fix::set(&on_gateway, path, *name).with("to serve it with this controller")),
+        )
+        .fix(format!("otherwise check {controller}: the agent writes no status for objects of other controllers"));
+    (format!("Gateway {gateway} belongs to another controller: {controller}"), finding)
+}
+
+/// The controller of GatewayClass `class`, if the class exists and is clearly not meant for us.
+pub(in crate::reports) fn other_controller<'f>(facts: &Facts<'f>, class: &str) -> Option<&'f str> {
+    let controller = &facts.outcome.resources.gateway_classes().get(&ObjectKey::cluster(class))?.spec.controller_name;
+    let ours = &facts.outcome.config.controller_name;
+    (**controller != **ours && !is_misspelling(controller, ours)).then_some(controller)
+}
+
+/// Whether `controller` is almost `ours`. A name that contains ours is probably a second control plane.
+fn is_misspelling(controller: &str, ours: &str) -> bool {
+    !controller.contains(ours) && !similar(controller, [ours]).is_empty()
+}
+
+/// The finding on an EnvoyProxy that can't be used, if `faults` of it are known.
+fn broken_proxy(
+    facts: &Facts<'_>,
+    what: Definition,
+    proxy: Option<ObjectKey>,
+    faults: &[Diagnostic],
+) -> Option<Finding> {
+    let (proxy, fault) = (proxy?, faults.first()?);
+    let (subject, path) = (facts.subject("EnvoyProxy", &proxy), fault.path.to_string());
+    let finding = what
+        .found(subject.clone(), format!("EnvoyProxy {proxy} can't be used: {fault}"))
+        .at(path.clone())
+        .fix(format!("correct `{path}` of EnvoyProxy {proxy}"))
+        .fix(Fix::remove(&subject, &path).with("if it isn't needed"));
+    Some(finding)
+}
+
+/// The finding on a class of ours that isn't accepted.
+pub(in crate::reports) fn refused_class(facts: &Facts<'_>, class: &str) -> Finding {
+    let decision = facts.outcome.translation.classes.get(class);
+    let proxy = decision.and_then(|decision| decision.envoy_proxy.as_ref()).map(|proxy| proxy.key());
+    let faults = decision.map(|decision| decision.envoy_proxy_faults.as_slice()).unwrap_or_default();
+    if let Some(finding) = broken_proxy(facts, catalogue::CLASS_NOT_ACCEPTED, proxy, faults) {
+        return finding;
+    }
+    let cause =
+        decision.and_then(ClassDecision::refusal).map_or_else(|| "it isn't accepted".to_owned(), |fault| fault.message);
+    let subject = facts.subject("GatewayClass", &ObjectKey::new("", class));
+    let finding = catalogue::CLASS_NOT_ACCEPTED.found(subject.clone(), cause).at("spec.parametersRef");
+    let asked = decision.and_then(|decision| decision.class.spec.parameters_ref.as_ref());
+    let proxies = facts.outcome.resources.envoy_proxies();
+    let wanted = asked.map(|asked| ObjectKey::new(asked.namespace.as_deref().unwrap_or_default(), &asked.name));
+    // The EnvoyProxy may exist but be referenced with the wrong group or kind.
+    if let Some(wanted) = wanted {
+        let there = facts.nameable("envoyproxies", proxies.iter().map(|proxy| proxy.key()));
+        let near = similar(&wanted.name, there.iter().map(|key| &*key.name));
+        if let Some(key) = near.first().and_then(|name| there.iter().find(|key| &*key.name == *name)) {
+            let reference = json!({
+                "group": "gateway.envoyproxy.io", "kind": "EnvoyProxy", "name": &*key.name, "namespace": &*key.namespace,
+            });
+            let fix = Fix::set(&subject, "spec.parametersRef", reference);
+            return finding.fix(fix.meaning(&format!("EnvoyProxy {key}")));
+        }
+    }
+    finding
+        .fix("correct the EnvoyProxy that `spec.parametersRef` refers to")
+        .fix(Fix::remove(&subject, "spec.parametersRef").with("to use the default settings"))
+}
+
+/// The finding on a Gateway of ours that can't be used.
+pub(in crate::reports) fn failed_gateway(facts: &Facts<'_>, gateway: &ObjectKey) -> Finding {
+    let context = facts.outcome.translation.gateway(gateway);
+    let fault = context.and_then(|context| context.failed.as_ref().or(context.rejected.as_ref()));
+    let faults = context.map(|context| context.own_envoy_proxy_faults.as_slice()).unwrap_or_default();
+    let proxy = context.and_then(|context| context.own_envoy_proxy.clone());
+    if let Some(finding) = broken_proxy(facts, catalogue::GATEWAY_NOT_USABLE, proxy, faults) {
+        return finding;
+    }
+    let class = context.map(|context| context.gateway.spec.gateway_class_name.as_str()).unwrap_or_default();
+    let refused = facts.outcome.translation.classes.get(class).is_some_and(|class| class.fault.is_some());
+    if refused && fault.is_some_and(|fault| fault.path.to_string() == "spec.gatewayClassName") {
+        return refused_class(facts, class);
+    }
+    let cause =
+        fault.map_or_else(|| "it can't be used; see its status conditions".to_owned(), |fault| fault.message.clone());
+    let subject = facts.subject("Gateway", gateway);
+    let finding = catalogue::GATEWAY_NOT_USABLE.found(subject.clone(), cause);
+    let Some(path) = fault.filter(|fault| !fault.path.is_root()).map(|fault| fault.path.to_string()) else {
+        return finding.fix("correct the Gateway, or the EnvoyProxy it refers to");
+    };
+    let finding = finding.at(path.clone()).fix(format!("correct `{path}` of Gateway {gateway}"));
+    let manifest = context.map_or(Value::Null, |context| crate::reports::facts::manifest_of(context.gateway.as_ref()));
+    match crate::reports::facts::value_at(&manifest, &path) {
+        Some(_) => finding.fix(Fix::remove(&subject, &path).with("if it isn't needed")),
+        None => finding,
+    }
+}

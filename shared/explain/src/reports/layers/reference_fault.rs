@@ -1,0 +1,223 @@
+//! Faults in a Route's references: not permitted, missing, invalid, or without a ready endpoint.
+
+use std::net::IpAddr;
+
+use gateway_api::backend::Backend;
+use gateway_api::diagnostic::{Diagnostic, FieldPath, Origin};
+use gateway_api::http_route_filter::HttpRouteFilterResource;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_translate::decision::{FaultCondition, ParentDecision, RouteFault, RouteFragment};
+use serde_json::{Value, json};
+
+use super::remedy::{self, grant};
+use crate::reports::facts::{Facts, manifest_of, reference_at, value_at};
+use crate::reports::findings::{self as catalogue, Definition};
+use crate::reports::fix::{self, Fix};
+use crate::reports::report::Finding;
+
+/// The reason of a reference that no ReferenceGrant permits.
+const REF_NOT_PERMITTED: &str = "RefNotPermitted";
+
+/// What a fault refers to.
+struct Reference {
+    group: String,
+    kind: String,
+    key: ObjectKey,
+    port: Option<i64>,
+    /// Its field path in the Route.
+    path: String,
+}
+
+/// References that a ReferenceGrant would have to permit (layer 1).
+pub(super) fn not_permitted(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
+    let faults = parent.faults.iter().filter(|fault| fault.diagnostic.reason == REF_NOT_PERMITTED);
+    findings(facts, route, faults, |fault, reference| {
+        let (finding, reference) = (found(facts, route, fault, catalogue::REFERENCE_NOT_PERMITTED), reference?);
+        let Reference { group, kind, key, port: _, path: _ } = reference;
+        Some(finding.fact("refers to", format!("{kind} {key}, from namespace {}", route.key.namespace)).fix(grant(
+            &key.namespace,
+            ("gateway.networking.k8s.io", route.kind.kind(), &route.key.namespace),
+            (&group, &kind, &key.name),
+        )))
+    })
+}
+
+/// Every other fault of the Route's rules under `parent` (layer 2).
+pub(in crate::reports) fn others(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
+    let faults = parent.faults.iter().filter(|fault| fault.diagnostic.reason != REF_NOT_PERMITTED);
+    findings(facts, route, faults, |fault, reference| {
+        let definition = definition(fault);
+        let finding = found(facts, route, fault, definition);
+        let finding = match &reference {
+            Some(Reference { kind, key, port: Some(port), .. }) => {
+                finding.fact("refers to", format!("{kind} {key}, port {port}"))
+            }
+            Some(Reference { kind, key, port: None, .. }) => finding.fact("refers to", format!("{kind} {key}")),
+            None => finding,
+        };
+        let advice = match (&fault.diagnostic.origin, &reference) {
+            (Some(origin), _) => in_origin(facts, origin),
+            (None, Some(reference)) => in_reference(facts, route, fault, definition, reference),
+            (None, None) => Vec::new(),
+        };
+        let subject = facts.subject(route.kind.kind(), &route.key);
+        let advice = if advice.is_empty() { remedy::fixes(facts, &subject, &fault.diagnostic) } else { advice };
+        Some(finding.fixes(advice))
+    })
+}
+
+/// One finding for each of `faults`, without duplicates.
+fn findings<'f>(
+    facts: &Facts<'_>,
+    route: &RouteFragment,
+    faults: impl Iterator<Item = &'f RouteFault>,
+    make: impl Fn(&RouteFault, Option<Reference>) -> Option<Finding>,
+) -> Vec<Finding> {
+    // Lazy, because most routes have no fault and serializing a route costs more than everything else here.
+    let manifest = std::cell::LazyCell::new(|| facts.route_manifest(route.kind, &route.key));
+    let mut found = Vec::new();
+    for fault in faults {
+        let reference = reference(&manifest, &fault.diagnostic.path.to_string(), &route.key.namespace);
+        if let Some(finding) = make(fault, reference).filter(|finding| !found.contains(finding)) {
+            found.push(finding);
+        }
+    }
+    found
+}
+
+/// The finding for `fault`, without fixes.
+fn found(facts: &Facts<'_>, route: &RouteFragment, fault: &RouteFault, definition: Definition) -> Finding {
+    let Diagnostic { path, reason: _, message, origin, remedy: _ } = &fault.diagnostic;
+    let (subject, path) = match origin.as_deref() {
+        Some(Origin { kind, key, path }) => (facts.subject(kind, key), path),
+        None => (facts.subject(route.kind.kind(), &route.key), path),
+    };
+    let finding = definition.found(subject, message.clone());
+    if path.is_root() { finding } else { finding.at(path.to_string()) }
+}
+
+/// The catalogue entry for a fault.
+fn definition(fault: &RouteFault) -> Definition {
+    let path = fault.diagnostic.path.to_string();
+    let on_filter = path.contains(".filters[") && !path.contains(".backendRef");
+    // Envoy Gateway treats an HTTPRouteFilter's references as part of the filter, but users see them as references.
+    let in_filter = |origin: &Origin| origin.kind != HttpRouteFilterResource::KIND || names_an_object(&origin.path);
+    let leads_on = on_filter && fault.diagnostic.origin.as_deref().is_some_and(in_filter);
+    match (fault.condition, fault.diagnostic.reason) {
+        (FaultCondition::BackendsAvailable, _) | (_, "EndpointsNotFound") => catalogue::NO_READY_ENDPOINTS,
+        (FaultCondition::ResolvedRefs, _) if on_filter => catalogue::FILTER_NOT_RESOLVED,
+        (FaultCondition::Accepted, _) if leads_on => catalogue::FILTER_NOT_RESOLVED,
+        (FaultCondition::ResolvedRefs, "BackendNotFound" | "PortNotFound") => catalogue::NO_SUCH_BACKEND,
+        (FaultCondition::ResolvedRefs, _) => catalogue::BACKEND_INVALID,
+        (FaultCondition::Accepted, _) => catalogue::RULE_NOT_USED,
+    }
+}
+
+/// Fixes for the referenced object.
+fn in_origin(facts: &Facts<'_>, origin: &Origin) -> Vec<Fix> {
+    let Origin { kind, key, path } = origin;
+    let path = path.to_string();
+    let Some(endpoint) = path.strip_suffix(".fqdn.hostname").filter(|_| *kind == Backend::KIND) else {
+        return Vec::new();
+    };
+    let backend = facts.outcome.resources.backends().get(key).map(|backend| manifest_of(&**backend));
+    let named = backend.as_ref().and_then(|backend| value_at(backend, &format!("{endpoint}.fqdn")));
+    let text = named.and_then(|named| named.get("hostname")?.as_str()).unwrap_or_default();
+    if text.parse::<IpAddr>().is_err() {
+        return Vec::new();
+    }
+    let port = named.and_then(|named| named.get("port"));
+    let address = fix::set(&format!("{endpoint}.ip"), json!({"address": text, "port": port}));
+    vec![Fix::patch(&facts.subject(kind, key), vec![fix::remove(&format!("{endpoint}.fqdn")), address])]
+}
+
+/// Fixes that change the reference or create its target.
+fn in_reference(
+    facts: &Facts<'_>,
+    route: &RouteFragment,
+    fault: &RouteFault,
+    definition: Definition,
+    reference: &Reference,
+) -> Vec<Fix> {
+    let Reference { group: _, kind, key, port: _, path } = reference;
+    let subject = facts.subject(route.kind.kind(), &route.key);
+    match fault.diagnostic.reason {
+        "PortNotFound" => {
+            let mut fixes = ports(facts, route, reference);
+            fixes.push(format!("add the port to {kind} {key}").into());
+            fixes
+        }
+        "InvalidKind" => {
+            // A reference to a Service omits both group and kind.
+            let service = facts.outcome.resources.services().get(key).is_some();
+            let manifest = facts.route_manifest(route.kind, &route.key);
+            let fields = ["group", "kind"].map(|field| format!("{path}.{field}"));
+            // An empty group may be a default that isn't in the file.
+            let is_written = |field: &&String| value_at(&manifest, field).is_some_and(|value| value != "");
+            let written = fields.iter().filter(is_written);
+            let changes = written.map(|field| fix::remove(field)).collect();
+            service.then(|| Fix::patch(&subject, changes).meaning(&format!("Service {key}"))).into_iter().collect()
+        }
+        // This is the only thing that can make the kind itself unsupported.
+        "UnsupportedValue" if kind == Backend::KIND && fault.diagnostic.path.to_string().ends_with(".kind") => vec![
+            "set `extensionApis: {enableBackend: true}` in the EnvoyGateway configuration; with files, pass it with \
+             `--config FILE`"
+                .into(),
+        ],
+        _ if definition == catalogue::NO_READY_ENDPOINTS => vec![
+            format!(
+                "check why no pod of {kind} {key} is ready: kubectl get endpointslices -n {} -l \
+                 kubernetes.io/service-name={}",
+                key.namespace, key.name
+            )
+            .into(),
+        ],
+        _ if [catalogue::NO_SUCH_BACKEND, catalogue::FILTER_NOT_RESOLVED].contains(&definition) => {
+            let near = facts.near(kind, key);
+            let near = near.map(|near| {
+                Fix::set(&subject, &format!("{path}.name"), &*near.name).meaning(&format!("{kind} {}", near.name))
+            });
+            near.into_iter().chain([format!("create {kind} {key}, or refer to one that exists").into()]).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Whether the field is part of a reference.
+fn names_an_object(path: &FieldPath) -> bool {
+    path.to_string().contains("Ref.")
+}
+
+/// Fixes that switch to a Service port with the Route's protocol, or change the port to that protocol.
+fn ports(facts: &Facts<'_>, route: &RouteFragment, reference: &Reference) -> Vec<Fix> {
+    let Reference { group: _, kind, key, port, path } = reference;
+    let Some(service) = facts.outcome.resources.services().get(key).filter(|_| kind == "Service") else {
+        return Vec::new();
+    };
+    let transport = route.kind.speaks().transport();
+    let (subject, service_subject) = (facts.subject(route.kind.kind(), &route.key), facts.subject(kind, key));
+    let mut fixes = Vec::new();
+    for (index, other) in service.spec.ports.iter().flatten().enumerate() {
+        let number = other.port;
+        if other.protocol.as_deref().unwrap_or("TCP") == transport {
+            fixes.push(Fix::set(&subject, &format!("{path}.port"), number));
+        } else if *port == Some(i64::from(number)) {
+            let protocol = Fix::set(&service_subject, &format!("spec.ports[{index}].protocol"), transport);
+            fixes.push(protocol.with(&format!("if port {number} uses {transport}")));
+        }
+    }
+    fixes
+}
+
+/// The reference at `path` in a Route's manifest, if there is one.
+fn reference(manifest: &Value, path: &str, namespace: &str) -> Option<Reference> {
+    let (path, found) = reference_at(manifest, path)?;
+    let text = |field: &str| found.get(field).and_then(Value::as_str);
+    Some(Reference {
+        group: text("group").unwrap_or_default().to_owned(),
+        kind: text("kind").unwrap_or("Service").to_owned(),
+        key: ObjectKey::new(text("namespace").unwrap_or(namespace), text("name").unwrap_or_default()),
+        port: found.get("port").and_then(Value::as_i64),
+        path: path.to_owned(),
+    })
+}

@@ -1,0 +1,151 @@
+//! Fixes for a field's fault: the diagnostic's own remedy, one inferred from the object, or else advice to correct the
+//! named field.
+
+use gateway_api::diagnostic::{Diagnostic, Origin, Remedy};
+use gateway_api::http_route_filter::HttpRouteFilterResource;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use serde_json::{Value, json};
+
+use crate::reports::facts::{Facts, reference_at, value_at};
+use crate::reports::findings::NOT_ASKED;
+use crate::reports::fix::{self, Fix};
+use crate::reports::report::Subject;
+
+/// The fixes for `fault` of `subject`; never empty.
+pub(in crate::reports) fn fixes(facts: &Facts<'_>, subject: &Subject, fault: &Diagnostic) -> Vec<Fix> {
+    let Diagnostic { path, reason, message: _, origin, remedy } = fault;
+    let elsewhere = origin.as_deref().map(|Origin { kind, key, path }| (facts.subject(kind, key), path));
+    let (subject, path) = elsewhere.unwrap_or_else(|| (subject.clone(), path));
+    let key = ObjectKey::new(&subject.namespace, &subject.name);
+    let object = facts.outcome.resources.get(&subject.kind, &key);
+    let manifest = object.and_then(|object| object.manifest().ok()).unwrap_or(Value::Null);
+    let place = Place { facts, subject, manifest, path: path.to_string() };
+    let fixes = match remedy.as_deref() {
+        // With merged policies, the field may be in another policy.
+        Some(Remedy::Instead(value)) if value_at(&place.manifest, &place.path).is_some() => {
+            vec![Fix::set(&place.subject, &place.path, value.clone())]
+        }
+        Some(Remedy::Grant) => place.permitted().into_iter().collect(),
+        Some(Remedy::SwitchOn(field)) => {
+            vec![format!("set `{field}: true` in the EnvoyGateway configuration").into()]
+        }
+        Some(Remedy::Ask) => vec![NOT_ASKED.fix.into()],
+        Some(Remedy::Instead(_)) | None => place.as_it_shows(reason),
+    };
+    if fixes.is_empty() { vec![place.corrected().into()] } else { fixes }
+}
+
+/// A fix that creates the missing ReferenceGrant in `namespace`.
+pub(super) fn grant(namespace: &str, from: (&str, &str, &str), to: (&str, &str, &str)) -> Fix {
+    let (from_group, from_kind, from_namespace) = from;
+    let (to_group, to_kind, to_name) = to;
+    // The name is built from what is granted, so that it can't collide with another grant.
+    let name = format!("{from_kind}-{from_namespace}-{to_kind}-{to_name}").to_lowercase();
+    Fix::create(json!({
+        "apiVersion": "gateway.networking.k8s.io/v1",
+        "kind": "ReferenceGrant",
+        "metadata": {"name": name, "namespace": namespace},
+        "spec": {
+            "from": [{"group": from_group, "kind": from_kind, "namespace": from_namespace}],
+            "to": [{"group": to_group, "kind": to_kind, "name": to_name}],
+        },
+    }))
+}
+
+/// Where a fault is.
+struct Place<'a> {
+    facts: &'a Facts<'a>,
+    subject: Subject,
+    manifest: Value,
+    path: String,
+}
+
+/// What a field refers to.
+struct Reference<'m> {
+    path: &'m str,
+    group: &'m str,
+    kind: &'m str,
+    key: ObjectKey,
+}
+
+impl Place<'_> {
+    fn corrected(&self) -> String {
+        match self.path.as_str() {
+            "" => format!("correct {}", self.subject),
+            path => format!("correct `{path}` of {}", self.subject),
+        }
+    }
+
+    fn reference(&self) -> Option<Reference<'_>> {
+        let (path, reference) = reference_at(&self.manifest, &self.path)?;
+        let text = |field: &str| reference.get(field).and_then(Value::as_str).filter(|text| !text.is_empty());
+        let usual = match path {
+            path if path.contains("backendRef") => "Service",
+            path if path.contains("localJWKS") => "ConfigMap",
+            _ => "Secret",
+        };
+        let key = ObjectKey::new(text("namespace").unwrap_or(&self.subject.namespace), text("name")?);
+        Some(Reference { path, group: text("group").unwrap_or_default(), kind: text("kind").unwrap_or(usual), key })
+    }
+
+    /// The ReferenceGrant that permits the reference.
+    fn permitted(&self) -> Option<Fix> {
+        let Reference { path: _, group, kind, key } = self.reference()?;
+        let from = self.manifest.get("apiVersion").and_then(Value::as_str).unwrap_or_default();
+        let from = from.split_once('/').map_or("", |(group, _)| group);
+        let from = (from, self.subject.kind.as_str(), self.subject.namespace.as_str());
+        Some(grant(&key.namespace, from, (group, kind, &key.name)))
+    }
+
+    fn as_it_shows(&self, reason: &str) -> Vec<Fix> {
+        let only = self.without_mirrors(reason).or_else(|| self.rewritten_host()).or_else(|| self.filter_of_ours());
+        only.map_or_else(|| self.found(), |fix| vec![fix])
+    }
+
+    /// A fix that removes mirror filters, since a request that is answered directly can't be mirrored.
+    fn without_mirrors(&self, reason: &str) -> Option<Fix> {
+        let filters = value_at(&self.manifest, &self.path).filter(|_| reason == "IncompatibleFilters")?.as_array()?;
+        let mirrors = filters
+            .iter()
+            .enumerate()
+            .filter(|(_, filter)| filter.get("type").and_then(Value::as_str) == Some("RequestMirror"));
+        // Remove from the end, since each removal shifts the later indexes.
+        let changes: Vec<_> = mirrors.rev().map(|(index, _)| fix::remove(&format!("{}[{index}]", self.path))).collect();
+        (!changes.is_empty()).then(|| Fix::patch(&self.subject, changes).with("or move the mirror to a separate rule"))
+    }
+
+    /// A fix that replaces a Host header modifier with a URLRewrite filter, the only way to change that header.
+    fn rewritten_host(&self) -> Option<Fix> {
+        let (filter, _) =
+            self.path.split_once(".requestHeaderModifier.").filter(|_| self.subject.kind == "HTTPRoute")?;
+        let header = value_at(&self.manifest, self.path.strip_suffix(".name")?)?;
+        let text = |field: &str| header.get(field).and_then(Value::as_str);
+        let host = text("value").filter(|_| text("name").is_some_and(|name| name.eq_ignore_ascii_case("host")))?;
+        let modifier = value_at(&self.manifest, &format!("{filter}.requestHeaderModifier"))?.as_object()?;
+        let is_all = modifier.values().filter_map(Value::as_array).map(Vec::len).sum::<usize>() == 1;
+        let rewrite = json!({"type": "URLRewrite", "urlRewrite": {"hostname": host}});
+        is_all.then(|| Fix::set(&self.subject, filter, rewrite))
+    }
+
+    /// A fix for an extensionRef with another implementation's kind, if a similarly named HTTPRouteFilter exists.
+    fn filter_of_ours(&self) -> Option<Fix> {
+        self.path.strip_suffix(".extensionRef.kind")?;
+        let Reference { path, group: _, kind: _, key } = self.reference()?;
+        let (group, kind) = (HttpRouteFilterResource::GROUP, HttpRouteFilterResource::KIND);
+        let near = self.facts.near(kind, &key)?;
+        let reference = json!({"group": group, "kind": kind, "name": &*near.name});
+        Some(Fix::set(&self.subject, path, reference).meaning(&format!("{kind} {}", near.name)))
+    }
+
+    /// Fixes for a reference to a missing object.
+    fn found(&self) -> Vec<Fix> {
+        let Some(Reference { path, group: _, kind, key }) = self.reference() else { return Vec::new() };
+        if self.facts.outcome.resources.get(kind, &key).is_some() {
+            return Vec::new();
+        }
+        let near = self.facts.near(kind, &key).map(|near| {
+            Fix::set(&self.subject, &format!("{path}.name"), &*near.name).meaning(&format!("{kind} {}", near.name))
+        });
+        near.into_iter().chain([format!("create {kind} {key}, or refer to one that exists").into()]).collect()
+    }
+}

@@ -1,0 +1,39 @@
+//! One listener, layer by layer: is it free of conflicts, is it valid, and do the proxies have its port's resources?
+
+use gateway_api::kubernetes::metadata::Object as _;
+use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
+
+use super::gateway::unfitness;
+use crate::reports::direct::verdicts;
+use crate::reports::facts::{Facts, provenance};
+use crate::reports::layers::attachment::conflict;
+use crate::reports::layers::{delivery, snapshot, warming};
+use crate::reports::report::{Layer, LayerName, Severity};
+
+/// The five layers of `listener`, which is one of `gateway`.
+pub(in crate::reports) fn layers(
+    facts: &Facts<'_>,
+    gateway: &GatewayContext,
+    listener: &ListenerContext,
+) -> Vec<Layer> {
+    let key = gateway.gateway.key();
+    let subject = facts.subject(listener.parent.kind.kind(), &listener.parent.key);
+    let attachment = match conflict(facts, &key, listener) {
+        Some((_, finding)) => Layer::no(LayerName::Attachment, finding.cause.clone(), vec![finding]),
+        None => Layer::yes(LayerName::Attachment, listener.parent.to_string()),
+    };
+    let findings = unfitness(facts, &key, listener);
+    let fitness = match findings.iter().find(|finding| finding.severity == Severity::Error) {
+        Some(worst) => Layer::no(LayerName::Ir, worst.cause.clone(), findings),
+        None => Layer { findings, ..Layer::yes(LayerName::Ir, "ready to serve") },
+    };
+    let provenance = provenance::of_listener(facts, gateway, listener);
+    let layers = vec![
+        attachment,
+        fitness,
+        snapshot::layer(facts, &subject, &provenance),
+        delivery::layer(facts, &subject, &provenance),
+        warming::layer(facts, &subject, &provenance),
+    ];
+    verdicts::of_listener(facts, gateway, listener, layers)
+}

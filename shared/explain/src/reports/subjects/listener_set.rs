@@ -1,0 +1,44 @@
+//! A ListenerSet, layer by layer: does its Gateway accept it, are its listeners valid, and what is served to their
+//! fleet?
+
+use std::sync::Arc;
+
+use gateway_api::gateway_api::gateway::listener_set::ListenerSet;
+use gateway_api::kubernetes::metadata::Object as _;
+use gateway_translate::parent::Parent;
+
+use super::gateway::{conflicted, intermediate};
+use crate::reports::facts::{Facts, provenance};
+use crate::reports::layers::parent_fault::unattached_set;
+use crate::reports::layers::{delivery, snapshot, warming};
+use crate::reports::report::{Layer, LayerName};
+use crate::reports::words::count;
+
+/// The five layers of `set`.
+pub(in crate::reports) fn layers(facts: &Facts<'_>, set: &ListenerSet) -> Vec<Layer> {
+    let key = set.key();
+    let context = set.gateway().and_then(|gateway| facts.outcome.translation.gateway(&gateway));
+    let fault = unattached_set(facts, &key);
+    let (Some(context), None) = (context, &fault) else {
+        let (summary, finding) = fault.unzip();
+        let finding = finding.into_iter().collect();
+        let mut layers = vec![Layer::no(LayerName::Attachment, summary.unwrap_or_default(), finding)];
+        let rest = LayerName::ALL.into_iter().skip(1);
+        layers.extend(rest.map(|name| Layer::unknown(name, "it isn't attached to a Gateway")));
+        return layers;
+    };
+    let (subject, parent) = (facts.subject(ListenerSet::KIND, &key), Parent::listener_set(key));
+    let (gateway, listeners) = (context.gateway.key(), context.listeners_of(&parent));
+    let attachment = conflicted(facts, &gateway, listeners).unwrap_or_else(|| {
+        Layer::yes(LayerName::Attachment, format!("{gateway}, {}", count(listeners.len(), "listener")))
+    });
+    let keys = [Arc::clone(&context.ir_key)];
+    let provenance = provenance::of_fleets(facts, &keys);
+    vec![
+        attachment,
+        intermediate(facts, context, &parent, &keys),
+        snapshot::layer(facts, &subject, &provenance),
+        delivery::layer(facts, &subject, &provenance),
+        warming::layer(facts, &subject, &provenance),
+    ]
+}

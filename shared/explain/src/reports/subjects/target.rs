@@ -1,0 +1,85 @@
+//! Findings and suggestions for policy targets that don't exist.
+
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::raw_object::{RawKind, RawObject};
+use gateway_documents::similar::similar;
+use serde_json::Value;
+
+use crate::reports::facts::Facts;
+use crate::reports::findings as catalogue;
+use crate::reports::fix::Fix;
+use crate::reports::report::{Finding, Subject};
+
+/// A target as written in the policy.
+struct Named<'p> {
+    path: String,
+    kind: ObjectKind,
+    key: ObjectKey,
+    section: Option<&'p str>,
+}
+
+impl Named<'_> {
+    /// `HTTPRoute shop/checkout`.
+    fn words(&self) -> String {
+        format!("{} {}", self.kind.names().kind, self.key)
+    }
+}
+
+/// The targets that a policy names, of kinds that are known.
+fn named(policy: &RawObject) -> Vec<Named<'_>> {
+    // An extension resource is stored whole, so its spec is one level down.
+    let spec = if policy.id.kind == RawKind::Extension { policy.spec.get("spec") } else { Some(&policy.spec) };
+    let Some(spec) = spec else { return Vec::new() };
+    let several = spec.get("targetRefs").and_then(Value::as_array).into_iter().flatten().enumerate();
+    let several = several.map(|(index, target)| (format!("spec.targetRefs[{index}]"), target));
+    let one = spec.get("targetRef").map(|target| ("spec.targetRef".to_owned(), target));
+    let mut found = Vec::new();
+    for (path, target) in one.into_iter().chain(several) {
+        let text = |field: &str| target.get(field).and_then(Value::as_str);
+        let (Some(kind), Some(name)) = (text("kind").and_then(ObjectKind::named), text("name")) else { continue };
+        let namespace = if kind.names().namespaced { &*policy.id.key.namespace } else { "" };
+        found.push(Named { path, kind, key: ObjectKey::new(namespace, name), section: text("sectionName") });
+    }
+    found
+}
+
+/// The finding on a policy that is attached to nothing of ours.
+pub(super) fn attached_to_nothing(facts: &Facts<'_>, subject: &Subject, policy: &RawObject) -> Finding {
+    let definition = catalogue::ATTACHED_TO_NOTHING;
+    let resources = &facts.outcome.resources;
+    let missing = named(policy).into_iter().find(|it| resources.metadata(it.kind.names().kind, &it.key).is_none());
+    let Some(missing) = missing else {
+        let cause = "none of its targets is served by this controller, so the policy has no effect";
+        return definition.found(subject.clone(), cause).fix(definition.fix);
+    };
+    let (words, Named { path, kind, key, section: _ }) = (missing.words(), &missing);
+    let names = kind.names();
+    let near = facts.near(names.kind, key).map(|near| {
+        Fix::set(subject, &format!("{path}.name"), &*near.name).meaning(&format!("{} {}", names.kind, near.name))
+    });
+    let namesakes = resources.keys(names.kind).into_iter().filter(|other| other.name == key.name);
+    let elsewhere = facts.nameable(names.plural, namesakes).into_iter().next().map(|other| {
+        let text = format!("{} {other} exists, but a policy must be in the same namespace as its target", names.kind);
+        Fix::from(text)
+    });
+    definition
+        .found(subject.clone(), format!("there is no {words}, so the policy has no effect"))
+        .at(format!("{path}.name"))
+        .fixes(near)
+        .fixes(elsewhere)
+        .fix(format!("create {words}, or refer to an existing target"))
+}
+
+/// A fix for a `sectionName` that doesn't exist: the most similar listener, rule or port name.
+pub(super) fn section_meant(facts: &Facts<'_>, subject: &Subject, policy: &RawObject) -> Option<Fix> {
+    named(policy).iter().find_map(|Named { path, kind, key, section }| {
+        let manifest = facts.outcome.resources.get(kind.names().kind, key)?.manifest().ok()?;
+        let parts = ["/spec/listeners", "/spec/rules", "/spec/ports"].iter().filter_map(|list| manifest.pointer(list));
+        let names = parts.filter_map(Value::as_array).flatten().filter_map(|part| part.get("name")?.as_str());
+        let names: Vec<&str> = names.collect();
+        let wrong = section.filter(|section| !names.contains(section))?;
+        let near = similar(wrong, names).first().copied()?;
+        Some(Fix::set(subject, &format!("{path}.sectionName"), near).meaning(near))
+    })
+}

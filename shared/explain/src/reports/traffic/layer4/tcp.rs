@@ -1,0 +1,146 @@
+//! Findings for the connections of TCP and TLS Routes.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use gateway_translate::decision::RouteFragment;
+
+use super::backends::Destination;
+use crate::reports::facts::Facts;
+use crate::reports::facts::requests::{Health, Responses, RuleRequests};
+use crate::reports::facts::traffic::Symptom;
+use crate::reports::findings as catalogue;
+use crate::reports::layers::endpoints::ailing;
+use crate::reports::report::{Finding, Severity};
+use crate::reports::traffic::cause::{Cause, Effect};
+use crate::reports::traffic::rule::{Backend, addresses};
+use crate::reports::traffic::{backends, history, stages};
+
+/// What is counted.
+const UNIT: &str = "connection";
+
+/// `connections`, with short replies as successes if their endpoint is known to speak TLS: resumed sessions are short.
+pub(crate) fn with_probes<'c>(facts: &Facts<'_>, connections: &'c RuleRequests) -> Cow<'c, RuleRequests> {
+    let is_resumed = |it: &Responses| {
+        it.cause() == Cause::ShortReply
+            && backends::probe(facts, &it.endpoints).is_some_and(|it| it.certificate.is_some())
+    };
+    let mut connections = Cow::Borrowed(connections);
+    if connections.others.iter().any(is_resumed) {
+        let connections = connections.to_mut();
+        connections.succeeded += connections.others.extract_if(.., |it| is_resumed(it)).map(|it| it.count).sum::<u64>();
+        connections.streak.length = 0;
+    }
+    connections
+}
+
+/// The endpoint to probe, if a passthrough route may lead to a port without TLS.
+pub(in crate::reports::traffic) fn suspect(
+    route: &RouteFragment,
+    ir_key: &str,
+    connections: &RuleRequests,
+) -> Option<String> {
+    let short = connections.others.iter().find(|it| it.cause() == Cause::ShortReply)?;
+    let mut listed = Destination::of(route, ir_key).settings.into_iter().flat_map(addresses);
+    listed.find(|address| short.endpoints.contains(address))
+}
+
+/// The findings for the `connections` of `route` in one fleet.
+pub(in crate::reports::traffic) fn symptoms(
+    facts: &Facts<'_>,
+    route: &RouteFragment,
+    ir_key: &Arc<str>,
+    connections: &RuleRequests,
+) -> Vec<Symptom> {
+    let (connections, destination) = (with_probes(facts, connections), Destination::of(route, ir_key));
+    let subject = facts.subject(route.kind.kind(), &route.key);
+    let symptom = |finding: Finding, backend| {
+        let stops_rule = finding.severity == Severity::Error;
+        Symptom { ir_key: Arc::clone(ir_key), rule: 0, backend, status: Some(0), stops_rule, finding }
+    };
+    // A connection is only logged when it ends, so the endpoints' counters have to show those that are open.
+    let admins = facts.admins(ir_key);
+    let is_refusing = admins.is_empty()
+        || admins.iter().any(|admin| destination.clusters.iter().any(|it| ailing(admin, it).next().is_some()));
+    let mut found = Vec::new();
+    if let Some(outage) = connections.outage.as_ref().filter(|it| is_refusing || it.cause() != Cause::Connect) {
+        found.push(symptom(history::not_recovered(subject.clone(), UNIT, outage), None));
+    }
+    let (health, serves_none) = (connections.health(), connections.serves_none());
+    let judged = connections.by_count().into_iter().filter(|it| it.cause().effect() != Effect::Neutral);
+    for (rank, responses) in judged.enumerate() {
+        let backend = destination.backend(facts, &responses.endpoints);
+        let (finding, is_proven) = explained(facts, route, backend.as_ref(), responses);
+        let is_down =
+            responses.failed && health == Health::Failing && (is_refusing || responses.cause() != Cause::Connect);
+        let severity = match (responses.failed, serves_none && rank == 0) {
+            _ if is_down || (is_proven && connections.succeeded == 0) => Severity::Error,
+            (true, _) if health != Health::Fine => Severity::Warning,
+            (_, true) => Severity::Warning,
+            _ if is_proven => Severity::Warning,
+            _ => continue,
+        };
+        let share = stages::share(UNIT, &connections, responses);
+        let cause =
+            format!("{}; {share} {}", finding.cause, if responses.failed { "failed" } else { "ended that way" });
+        let finding = stages::with_evidence(Finding { severity, cause, ..finding }, responses);
+        let finding = history::with_last_change(finding, facts, responses, || {
+            let of_backend = backend.iter().map(|it| (it.object.kind.clone(), it.key()));
+            of_backend.chain([(subject.kind.clone(), route.key.clone())]).collect()
+        });
+        found.push(symptom(finding, backend.map(|it| it.object)));
+    }
+    found
+}
+
+/// The finding for `responses`, and whether a probe proves that no client can succeed.
+fn explained(
+    facts: &Facts<'_>,
+    route: &RouteFragment,
+    backend: Option<&Backend<'_>>,
+    responses: &Responses,
+) -> (Finding, bool) {
+    let subject = facts.subject(route.kind.kind(), &route.key);
+    let object = backend.map_or_else(|| subject.clone(), |it| it.object.clone());
+    let name = backend.map_or_else(|| "the backend".to_owned(), |it| it.object.to_string());
+    let with_fix =
+        |definition: catalogue::Definition, object, cause: String| definition.found(object, cause).fix(definition.fix);
+    let is_plain = backends::probe(facts, &responses.endpoints).is_some_and(|it| it.http1 || it.h2c);
+    let finding = match responses.cause() {
+        Cause::ShortReply if is_plain => {
+            let finding = catalogue::WRONG_PROTOCOL
+                .found(object, format!("{name} doesn't speak TLS on this port, and the listener passes TLS through"))
+                .fix("use the backend's TLS port, or end TLS at the listener");
+            return (backend.and_then(Backend::address_path).into_iter().fold(finding, Finding::at), true);
+        }
+        Cause::ShortReply => with_fix(
+            catalogue::NO_REPLY,
+            object,
+            format!("{name} sends less than a TLS handshake takes, so it may not speak TLS"),
+        ),
+        Cause::NoReply => catalogue::NO_REPLY
+            .found(object, format!("{name} sends nothing back"))
+            .fix("this is intended if the protocol has no replies")
+            .fix(catalogue::NO_REPLY.fix),
+        Cause::Connect => backends::unreachable(facts, (subject, "spec.rules[0].backendRefs"), backend, responses),
+        Cause::Tls => with_fix(catalogue::BACKEND_TLS_FAILS, object, format!("the TLS handshake with {name} fails")),
+        Cause::NoHealthyUpstream => backend.and_then(backends::unresolved).unwrap_or_else(|| {
+            with_fix(catalogue::NO_HEALTHY_ENDPOINT, object, format!("Envoy has no healthy endpoint for {name}"))
+        }),
+        Cause::Overflow => catalogue::CIRCUIT_BREAKER
+            .found(subject, "the circuit breaker is open: `maxConnections` is reached")
+            .fix("scale the backend, or raise `spec.circuitBreaker.maxConnections` in a BackendTrafficPolicy"),
+        Cause::IdleConnection => catalogue::NO_SUCCESS
+            .found(subject, "the idle timeout closes connections within a minute of their start")
+            .fix("if clients pause for longer, raise `spec.timeout.tcp.idleTimeout` in the ClientTrafficPolicy"),
+        Cause::Denied => catalogue::ALL_DENIED
+            .found(subject, "an authorization rule or the default action of its SecurityPolicy denies connections")
+            .fix("if that isn't intended, correct `spec.authorization` of the SecurityPolicy"),
+        _ => with_fix(
+            catalogue::NO_SUCCESS,
+            subject,
+            format!("connections stop at the {} stage", stages::stop(responses).stage.label()),
+        ),
+    };
+    (finding, false)
+}

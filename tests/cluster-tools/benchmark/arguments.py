@@ -1,0 +1,68 @@
+"""The command line of the benchmark."""
+
+import argparse
+import os
+from dataclasses import dataclass
+from pathlib import Path
+
+DESCRIPTION = """\
+Measure a Gateway API control plane that runs on this machine, through Envoy. Run it inside `cluster exec`.
+
+Creates namespace `bench` with one Gateway and one echo Service. For each size, it adds HTTPRoutes until the Gateway
+has that many, and then changes single routes while a client sends requests to another route. It prints one JSON
+object for each size on stdout, and a table with growth factors on stderr. tests/cluster-tools/README.md lists the fields.
+"""
+
+EPILOG = """\
+The benchmark does not delete its objects. To clean up, stop the local cluster with `hack/cluster.sh down`, or run
+`kubectl delete namespace bench`, which takes minutes with many routes. Restart the control plane before another run.
+"""
+
+
+@dataclass(frozen=True)
+class Arguments:
+    gateway_class: str
+    process: str
+    sizes: list[int]
+    changes: int
+    parallel: int
+    label: str
+    output: Path | None
+
+
+def positive(text: str) -> int:
+    if not text.strip().isdecimal() or int(text) < 1:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a positive integer")
+    return int(text)
+
+
+def sizes(text: str) -> list[int]:
+    numbers = [positive(part) for part in text.split(",")]
+    if numbers != sorted(set(numbers)):
+        raise argparse.ArgumentTypeError(f"{text!r} is not in ascending order: use a list such as 1000,5000,20000")
+    if numbers[0] < 2:
+        raise argparse.ArgumentTypeError(f"{numbers[0]} is too small: use 2 or more routes")
+    return numbers
+
+
+def writable(text: str) -> Path:
+    path = Path(text)
+    if path.is_dir() or not path.parent.is_dir() or not os.access(path if path.exists() else path.parent, os.W_OK):
+        raise argparse.ArgumentTypeError(f"cannot write {text!r}: name a file in an existing, writable directory")
+    return path
+
+
+def parse() -> Arguments:
+    parser = argparse.ArgumentParser(
+        prog="bench", description=DESCRIPTION, epilog=EPILOG, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    add = parser.add_argument
+    add("--class", dest="cls", required=True, metavar="GATEWAYCLASS", help="the GatewayClass of the Gateway")
+    add("--process", required=True, metavar="NAME", help="the name of the control plane's binary")
+    add("--routes", type=sizes, default=[1000], metavar="N[,N...]", help="sizes, in ascending order [default: 1000]")
+    add("--changes", type=positive, default=30, metavar="M", help="route changes at each size [default: 30]")
+    add("--parallel", type=positive, default=1, metavar="N", help="concurrent `kubectl create` processes [default: 1]")
+    add("--label", default="", metavar="TEXT", help="the label of the results [default: the process name]")
+    add("--output", type=writable, metavar="FILE", help="also write the results to FILE as a JSON list")
+    a = parser.parse_args()
+    return Arguments(a.cls, a.process, a.routes, a.changes, a.parallel, a.label or a.process, a.output)

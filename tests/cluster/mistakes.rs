@@ -1,0 +1,129 @@
+//! The mistakes of the catalogue that are marked `cluster`. Their backends run in this program.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use anyhow::{Context as _, anyhow, ensure};
+use gateway_shared::reports::report::Report;
+use gateway_tests::behind::Behind;
+use gateway_tests::certificates::Authority;
+use gateway_tests::client::loopback;
+use gateway_tests::envoy::free_port;
+use gateway_tests::mistakes::{self, Case, Repair, worst};
+use tokio::net::{TcpListener, TcpStream};
+
+use crate::cluster::{Cluster, PATIENCE, eventually};
+
+/// The kinds that cases and their fixes create or change.
+const KINDS: &str = "httproutes,services,backendtlspolicies,backendtrafficpolicies,securitypolicies";
+
+pub(crate) async fn traffic_shows_them(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+    let (authority, own) = (Authority::new(), cluster.own_address().await?);
+    let behind = Behind::start(&authority).await;
+    // Other tests use the catalogue's namespaces.
+    let names = [
+        ("shop,", "mistakes,"),
+        ("shop}", "mistakes}"),
+        ("infra", "mistakes-edge"),
+        ("8080", "80"),
+        ("10.1.0.4", &own.to_string()),
+    ];
+    let mut places: Vec<(String, String)> = names.map(|(from, to)| (from.to_owned(), to.to_owned())).into();
+    for (port, here) in &behind.ports {
+        let there = if *port == 3999 { free_port() } else { forwarded(TcpListener::bind((own, 0)).await?, *here)? };
+        places.push((port.to_string(), there.to_string()));
+    }
+    cluster.namespace("mistakes").await?;
+    cluster.namespace("mistakes-edge").await?;
+    let cases: Vec<Case> = mistakes::all(&authority).into_iter().filter(|case| case.head.cluster).collect();
+    ensure!(cases.len() >= 10, "only {} cases are marked", cases.len());
+    let mut wrong = Vec::new();
+    for case in cases {
+        let mut case = case.changed(&places);
+        let answer = &mut case.head.answer;
+        (answer.object, answer.says) =
+            (answer.object.replace("shop/", "mistakes/"), answer.says.replace("shop/", "mistakes/"));
+        wrong.extend(made_and_fixed(&cluster, &case).await.err().map(|why| format!("{}: {why:#}", case.name)));
+    }
+    cluster.kubectl.run(&["delete", KINDS, "--all", "-n", "mistakes"]).await?;
+    cluster.forget("mistakes").await?;
+    cluster.forget("mistakes-edge").await?;
+    ensure!(wrong.is_empty(), "{}", wrong.join("\n\n"));
+    Ok(())
+}
+
+/// Forwards the connections of `listener` to `port` on loopback. Returns the listener's port.
+fn forwarded(listener: TcpListener, port: u16) -> anyhow::Result<u16> {
+    let own = listener.local_addr()?.port();
+    tokio::spawn(async move {
+        while let Ok((mut from, _)) = listener.accept().await {
+            tokio::spawn(async move {
+                tokio::io::copy_bidirectional(&mut from, &mut TcpStream::connect(loopback(port)).await?).await
+            });
+        }
+    });
+    Ok(own)
+}
+
+/// Applies `manifests`. The cluster assigns the Services' addresses, and a selector would replace their endpoints.
+async fn apply(cluster: &Cluster, manifests: &str) -> anyhow::Result<()> {
+    let lines = manifests.lines().filter(|line| !line.starts_with("  clusterIP:") && !line.starts_with("  selector:"));
+    cluster.kubectl.apply(&[&lines.collect::<Vec<_>>().join("\n")]).await
+}
+
+/// How many of six requests succeed.
+async fn send(case: &Case, address: SocketAddr) -> usize {
+    let mut succeeded = 0;
+    for _ in 0..6 {
+        succeeded += usize::from(case.ask("shop.example.com/cart").at(address).await.is_ok_and(|it| it.status < 400));
+    }
+    succeeded
+}
+
+const EXPLAIN: [&str; 5] = ["gateway", "explain", "httproute/checkout", "-n", "mistakes"];
+
+async fn explain(cluster: &Cluster) -> anyhow::Result<Report> {
+    let said = cluster.kubectl.say(&[&EXPLAIN[..], &["-o", "json"]].concat()).await?;
+    serde_json::from_str(&said.out).with_context(|| said.err)
+}
+
+async fn serves(cluster: &Cluster, case: &Case, address: SocketAddr) -> anyhow::Result<()> {
+    eventually("a Route that serves", PATIENCE, async || {
+        ensure!(send(case, address).await == 6, "requests fail");
+        let report = explain(cluster).await?;
+        ensure!(worst(&report).is_none(), "{:#?}", worst(&report));
+        Ok(())
+    })
+    .await
+}
+
+async fn made_and_fixed(cluster: &Cluster, case: &Case) -> anyhow::Result<()> {
+    cluster.kubectl.run(&["delete", KINDS, "--all", "-n", "mistakes"]).await?;
+    apply(cluster, &case.good).await?;
+    let address = cluster.address("mistakes-edge", "edge").await?;
+    serves(cluster, case, address).await.context("before the mistake")?;
+    if case.good.contains("kind: BackendTLSPolicy") && !case.broken.contains("kind: BackendTLSPolicy") {
+        cluster.kubectl.run(&["delete", "backendtlspolicies", "--all", "-n", "mistakes"]).await?;
+    }
+    apply(cluster, &case.broken).await?;
+    let is_warning = case.head.answer.severity == "warning";
+    eventually("the mistake's effect", PATIENCE, async || {
+        let succeeded = send(case, address).await;
+        ensure!(is_warning || succeeded == 0, "requests succeed");
+        if is_warning { case.differs(&explain(cluster).await?).map_err(|why| anyhow!(why)) } else { Ok(()) }
+    })
+    .await?;
+    case.differs(&explain(cluster).await?).map_err(|why| anyhow!(why))?;
+    match case.head.repair {
+        Repair::ByHand => apply(cluster, &case.good).await?,
+        Repair::AsPrinted => {
+            let said = cluster.kubectl.say(&[&EXPLAIN[..], &["--fix=apply", "--yes"]].concat()).await?;
+            ensure!(
+                said.code == 0 && (said.err.contains("changed /") || said.err.contains("created ")),
+                "{}",
+                said.err
+            );
+        }
+    }
+    serves(cluster, case, address).await.context("after the fix")
+}

@@ -1,0 +1,208 @@
+//! ClientTrafficPolicy: header mutations and limits, what backends learn about clients, and connection lifetimes.
+
+use std::time::{Duration, Instant};
+
+use gateway_shared::config::Config;
+use gateway_shared::pipeline;
+use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::facts::sources::Sources;
+use gateway_shared::resources::decode;
+use gateway_shared::trace::request::Request;
+use gateway_shared::trace::trace;
+use gateway_tests::certificates::Authority;
+use gateway_tests::client::{get, raw};
+use gateway_tests::manifests::{GATEWAY, file, http_route};
+use gateway_tests::policies::referred_to;
+use gateway_tests::wait;
+use tokio::task::JoinSet;
+
+use crate::clients::{HTTP, HTTPS, URL, good, serving};
+use crate::{Serving, with_policy};
+
+const MUTATIONS: &str = "
+headers:
+  earlyRequestHeaders:
+    mutations:
+    - write: {header: {name: x-list, value: a}, action: Overwrite}
+    - write: {header: {name: x-list, value: b}}
+    - write: {header: {name: x-list, value: c}, action: Append}
+    - write: {header: {name: x-list, value: never}, action: AddIfAbsent}
+    - write: {header: {name: x-new, value: '%REQ(x-old)%'}, action: Set}
+    - remove: X-Old
+    - write: {header: {name: x-old, value: never}, action: SetIfExists}
+    - write: {header: {name: x-there, value: replaced}, action: OverwriteIfExists}
+    - write: {header: {name: x-kept, value: '%REQ(x-none)%'}, action: Set}
+    - write: {header: {name: x-emptied, value: '%REQ(x-none)%'}, action: Set, keepEmptyValue: true}
+    - removeOnMatch: {type: Prefix, value: X-Drop-}
+    - removeOnMatch: {type: RegularExpression, value: 'X-Id-[0-9]'}
+    add: [{name: x-list, value: d}]
+  lateResponseHeaders:
+    mutations:
+    - remove: content-type
+    - write: {header: {name: content-type, value: text/plain}, action: AddIfAbsent}";
+
+/// Each header as the client sends it, and as the backend sees it after [`MUTATIONS`].
+const MUTATED: [(&str, Option<&str>, Option<&str>); 9] = [
+    ("x-list", Some("client"), Some("a,b,c,d")),
+    ("x-old", Some("moved"), None),
+    ("x-new", None, Some("moved")),
+    ("x-there", Some("client"), Some("replaced")),
+    ("x-kept", Some("client"), Some("client")),
+    ("x-emptied", Some("client"), Some("")),
+    ("x-drop-me", Some("client"), None),
+    ("x-id-1", Some("client"), None),
+    ("x-id-a", Some("client"), Some("client")),
+];
+
+const ONE_AN_HOUR: &str = "  rateLimit: {local: {rules: [{limit: {requests: 1, unit: Hour}}]}}";
+
+/// A ClientTrafficPolicy for the Gateway `infra/edge`.
+pub(crate) fn client_policy(spec: &str) -> String {
+    format!(
+        "
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: ClientTrafficPolicy
+metadata: {{name: clients, namespace: infra}}
+spec:
+  targetRefs: [{{group: gateway.networking.k8s.io, kind: Gateway, name: edge}}]
+  {}
+",
+        spec.trim().replace('\n', "\n  ")
+    )
+}
+
+#[tokio::test]
+async fn plain_listeners_follow_their_header_and_connection_settings() {
+    let specs = [
+        MUTATIONS,
+        "headers: {maxRequestHeaderLimit: 96Ki}",
+        "headers: {maxRequestHeaderLimit: 1025}",
+        "proxyProtocol: {optional: true, forwardProtoConfig: {httpsDestinationPorts: [443], httpDestinationPorts: [80]}}",
+        "connection: {connectionLimit: {maxConnectionDuration: 1s, maxConnectionDurationJitter: 100}}",
+    ];
+    let (serving, ports) = serving(HTTP, specs, &[]).await;
+    for port in ports.into_iter().chain([serving.port]) {
+        get(URL).until(port, |answer| answer.status == 200, || serving.envoy.log()).await;
+    }
+    let [mutating, large, small, proxied, jittered] = ports;
+
+    let sent = MUTATED.iter().filter_map(|(name, sent, _)| Some((name, (*sent)?)));
+    let answer = sent.fold(get(URL), |ask, (name, value)| ask.header(name, value)).of(mutating).await.unwrap();
+    for (name, _, seen) in MUTATED {
+        assert_eq!(answer.seen_header(name).as_deref(), seen, "{name}: {answer:?}");
+    }
+    assert_eq!(answer.header("content-type"), Some("text/plain"));
+
+    for (port, bytes, status) in
+        [(serving.port, 70_000, 431), (large, 70_000, 200), (small, 1500, 200), (small, 2500, 431)]
+    {
+        // Envoy may reset the connection while the client is still sending.
+        let ask = get(URL).header("cookie", &"x".repeat(bytes));
+        ask.until(port, |answer| answer.status == status, || format!("{bytes} bytes don't get {status}")).await;
+    }
+
+    for (destination, protocol) in [(443, "https"), (80, "http"), (81, "http")] {
+        let request = format!(
+            "PROXY TCP4 203.0.113.7 127.0.0.1 40000 {destination}\r\n\
+             GET / HTTP/1.1\r\nHost: shop.example.com\r\nConnection: close\r\n\r\n"
+        );
+        let answer = raw(proxied, &request).await.unwrap();
+        assert!(answer.contains(&format!(r#""x-forwarded-proto":["{protocol}"]"#)), "{destination}: {answer}");
+    }
+
+    let mut connections = JoinSet::new();
+    for _ in 0..16 {
+        connections.spawn(async move {
+            let opened = Instant::now();
+            raw(jittered, "").await.map(|_| opened.elapsed())
+        });
+    }
+    let lifetimes: Vec<Duration> = connections.join_all().await.into_iter().map(Result::unwrap).collect();
+    assert!(lifetimes.iter().all(|it| *it >= Duration::from_millis(950)), "{lifetimes:?}");
+    assert!(lifetimes.iter().any(|it| *it >= Duration::from_millis(1300)), "{lifetimes:?}");
+    assert_eq!(serving.rejections(), [] as [&str; 0]);
+}
+
+#[tokio::test]
+async fn tls_listeners_name_the_issuer_and_the_advertised_port() {
+    let authority = Authority::new();
+    let specs = [
+        "tls: {clientValidation: {caCertificateRefs: [{name: authority}]}}
+headers: {xForwardedClientCert: {mode: SanitizeSet, certDetailsToAdd: [Issuer]}}",
+        "http3: {advertisedPort: 443}",
+        "tls: {maxVersion: '1.2', ciphers: ['[ECDHE-ECDSA-AES128-GCM-SHA256|ECDHE-ECDSA-CHACHA20-POLY1305]']}",
+        "tls: {clientValidation: {mode: VerifyIfGiven, caCertificateRefs: [{name: authority}], \
+         subjectAltNames: {dnsNames: [{value: ann.example.com}]}}}",
+    ];
+    let (serving, [issuer, quic, grouped, named]) = serving(HTTPS, specs, &[&referred_to(&authority, &[])]).await;
+    let ann = authority.client_showing(&authority.certificate("ann.example.com"));
+    let answer = async |port| wait::until("TLS", async || good(get(URL).over_tls(port, ann.clone()).await)).await;
+
+    let details = answer(issuer).await.seen_header("x-forwarded-client-cert").unwrap_or_default();
+    assert!(details.contains("Issuer=") && details.contains("the authority of a test"), "{details}");
+    assert_eq!(answer(quic).await.header("alt-svc"), Some("h3=\":443\"; ma=86400"));
+    assert_eq!(answer(grouped).await.backend(), "cart");
+    assert_eq!(answer(named).await.backend(), "cart");
+    let anonymous = get(URL).over_tls(named, authority.client_config()).await;
+    assert!(anonymous.is_err(), "EGX-2262 says that the certificate isn't optional: {anonymous:?}");
+    assert_eq!(serving.rejections(), [] as [&str; 0]);
+}
+
+#[tokio::test]
+async fn rate_limited_responses_say_when_to_retry_unless_that_is_disabled() {
+    let limited = with_policy("BackendTrafficPolicy", "limited", ONE_AN_HOUR);
+    let gateway = GATEWAY.replace("port: 8080", "port: PORT");
+    let serving = Serving::configured("behavior: v1.10\n", &gateway, &[&limited]).await;
+    let ask = get("limited.example.com/");
+    let answer = serving.until(&ask, |answer| answer.status == 429).await;
+    let seconds = answer.header("retry-after").and_then(|it| it.parse::<u32>().ok());
+    assert!(seconds.is_some_and(|it| (1..=3600).contains(&it)), "{answer:?}");
+
+    serving.agent.write("clients.yaml", &[&client_policy("headers: {disableRetryAfterHeader: true}")]);
+    serving.until(&ask, |answer| answer.status == 429 && answer.header("retry-after").is_none()).await;
+}
+
+/// The status that `trace` predicts under a policy with `spec`: 302 if the header `name` then has `value`.
+fn predicted(spec: &str, headers: &[String], name: &str, value: &str) -> Option<u32> {
+    let rule = format!(
+        "  rules:
+  - matches: [{{headers: [{{name: {name}, value: '{value}'}}]}}]
+    filters: [{{type: RequestRedirect, requestRedirect: {{hostname: other.example.com}}}}]"
+    );
+    let decoded = decode::applied("trace", &file(&[GATEWAY, &client_policy(spec), &http_route("matched", &rule)]));
+    assert!(decoded.errors.is_empty(), "{:#?}", decoded.errors);
+    let resources = decoded.objects.into_iter().map(|found| found.object).collect();
+    let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
+    let request = Request::parse("GET", "http://shop.example.com:8080/", headers, None).expect("a request");
+    trace(&Facts::new(&outcome, &Sources::default(), None), &request, None).expect("one Gateway").answer.status
+}
+
+#[test]
+fn trace_follows_mutations_and_limits() {
+    let sent: Vec<String> =
+        MUTATED.iter().filter_map(|(name, sent, _)| Some(format!("{name}: {}", (*sent)?))).collect();
+    for (name, value, status) in [
+        ("x-list", "client", 404),
+        ("x-new", "moved", 302),
+        ("x-old", "moved", 404),
+        ("x-old", "never", 404),
+        ("x-there", "replaced", 302),
+        ("x-kept", "client", 302),
+        ("x-emptied", "client", 404),
+        ("x-drop-me", "client", 404),
+        ("x-id-1", "client", 404),
+        ("x-id-a", "client", 302),
+    ] {
+        assert_eq!(predicted(MUTATIONS, &sent, name, value), Some(status), "{name}: {value}");
+    }
+
+    // Envoy sets its own headers after the mutations.
+    let forged =
+        "headers: {earlyRequestHeaders: {mutations: [{write: {header: {name: x-forwarded-proto, value: https}}}]}}";
+    assert_eq!(predicted(forged, &[], "x-forwarded-proto", "https"), Some(404));
+    let by_port = "proxyProtocol: {optional: true, forwardProtoConfig: {httpsDestinationPorts: [8080]}}";
+    assert_eq!(predicted(by_port, &[], "x-forwarded-proto", "https"), Some(302));
+    let cookie = [format!("cookie: {}", "x".repeat(2500))];
+    assert_eq!(predicted("headers: {maxRequestHeaderLimit: 2Ki}", &cookie, "x-a", "a"), Some(431));
+    assert_eq!(predicted("headers: {maxRequestHeaderLimit: 3Ki}", &cookie, "x-a", "a"), Some(404));
+}

@@ -1,0 +1,255 @@
+//! Limits of all proxies together: a standalone agent runs the real rate limit service, which counts in a real Redis.
+
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use gateway_shared::reports::report::Severity;
+use gateway_tests::backend::Backend;
+use gateway_tests::certificates::{Authority, secret};
+use gateway_tests::client::{Ask, get};
+use gateway_tests::envoy::{self, free_port};
+use gateway_tests::host::Host;
+use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::wait;
+use tokio::process::{Child, Command};
+use tokio::sync::Mutex;
+
+use crate::outages::route_and_policy_report;
+use crate::with_policy;
+
+const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
+
+/// The rate limit service listens on a fixed port, so only one test can run it at a time.
+static SERVICE_PORT: Mutex<()> = Mutex::const_new(());
+
+/// Fails the test unless there is a rate limit service to run.
+fn require_service() {
+    let found = std::env::var_os("RATELIMIT_BINARY").map(PathBuf::from).is_some_and(|program| program.is_file());
+    assert!(found, "there is no rate limit service; run `export RATELIMIT_BINARY=$(hack/get-ratelimit.sh)`");
+}
+
+/// A Redis that keeps nothing. It is killed when this is dropped.
+fn redis(folder: &Path, words: &[&str]) -> Child {
+    let common = ["--bind", "127.0.0.1", "--save", "", "--appendonly", "no"];
+    let mut redis = Command::new("redis-server");
+    redis.current_dir(folder).args(words).args(common).stdout(Stdio::null()).kill_on_drop(true);
+    redis.spawn().expect("redis-server runs; hack/get-ratelimit.sh installs it")
+}
+
+/// What the configuration file says of a Redis, and whoever has to run for it.
+struct Form {
+    said: String,
+    _running: Vec<Child>,
+}
+
+/// Redis in each form that the file can say, all with the password `secret`; the Secret `redis` has what `tls` and `urlRef` name.
+async fn forms(folder: &Path) -> (String, Vec<Form>) {
+    let authority = Authority::new();
+    let (ours, theirs) = (authority.certificate("ratelimit"), authority.certificate("localhost"));
+    let [encrypted, member, bus, master, sentinel] = [(); 5].map(|()| free_port());
+    let own = authority.certificate_of_its_own();
+    for (name, content) in [("ca.crt", &own), ("tls.crt", &theirs.certificate), ("tls.key", &theirs.key)] {
+        std::fs::write(folder.join(name), content).expect("the file can be written");
+    }
+    let indented: String = own.lines().map(|line| format!("    {line}\n")).collect();
+    let secret = format!(
+        "{}  url: 'redis://:secret@localhost:{encrypted}'\n  ca.crt: |\n{indented}",
+        secret("envoy-gateway-system", "redis", &ours)
+    );
+    let port = |port: u16| port.to_string();
+    let by_tls =
+        ["--port", "0", "--tls-port", &port(encrypted), "--requirepass", "secret", "--tls-cert-file", "tls.crt"];
+    let files = ["--tls-key-file", "tls.key", "--tls-ca-cert-file", "ca.crt"];
+    let encrypted = redis(folder, &[&by_tls[..], &files].concat());
+
+    // Left to itself its members talk on a port 10,000 higher, which there may not be.
+    let alone = ["--cluster-enabled", "yes", "--cluster-port", &port(bus), "--requirepass", "secret"];
+    let of_cluster = redis(folder, &[&["--port", &port(member)], &alone[..]].concat());
+    let slots = ["-p", &port(member), "-a", "secret", "cluster", "addslotsrange", "0", "16383"];
+    wait::until("a cluster", async || {
+        let said = Command::new("redis-cli").args(slots).output().await.expect("redis-cli runs");
+        // It has them already when it says that a slot is busy.
+        let said = String::from_utf8_lossy(&said.stdout).into_owned();
+        if said.contains("OK") || said.contains("busy") { Ok(()) } else { Err(said) }
+    })
+    .await;
+
+    let settings = format!(
+        "port {sentinel}\nrequirepass secret\nsentinel monitor shop 127.0.0.1 {master} 1\nsentinel auth-pass shop secret\n"
+    );
+    std::fs::write(folder.join("sentinel.conf"), settings).expect("the file can be written");
+    let of_sentinel = vec![
+        redis(folder, &["--port", &port(master), "--requirepass", "secret"]),
+        redis(folder, &["sentinel.conf", "--sentinel"]),
+    ];
+    let form = |said: String, running| Form { said, _running: running };
+    let forms = vec![
+        form(
+            "urlRef: {secretKeyRef: {name: redis, key: url}}, tls: {certificateRef: {name: redis}}".to_owned(),
+            vec![encrypted],
+        ),
+        form(format!("url: 'redis://:secret@127.0.0.1:{member},localhost:{member}'"), vec![of_cluster]),
+        form(format!("url: 'shop,redis://:secret@127.0.0.1:{sentinel}'"), of_sentinel),
+    ];
+    (secret, forms)
+}
+
+fn limited(name: &str, rules: &str) -> String {
+    with_policy("BackendTrafficPolicy", name, &format!("  rateLimit: {{type: Global, global: {{rules: {rules}}}}}"))
+}
+
+/// The answers to the same request, one after the other.
+async fn answers(port: u16, ask: &Ask, times: usize) -> Vec<u16> {
+    let mut all = Vec::new();
+    for _ in 0..times {
+        all.push(ask.of(port).await.map_or(0, |answer| answer.status));
+    }
+    all
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_rate_limit_service_counts_for_all_proxies() {
+    require_service();
+    let _port = SERVICE_PORT.lock().await;
+    let program = envoy::binary();
+    let cart = Backend::start("cart").await;
+    let (port, redis_port) = (free_port(), free_port());
+    let folder = tempfile::tempdir().unwrap();
+    let (secret, forms) = forms(folder.path()).await;
+    let documents = [
+        GATEWAY.replace("port: 8080", &format!("port: {port}")),
+        service("shop", "cart", &[("127.0.0.1", cart.port)]),
+        limited(
+            "each",
+            "[{clientSelectors: [{headers: [{name: x-user, type: Distinct}]}], limit: {requests: 2, unit: Hour}}]",
+        ),
+        limited("dear", "[{limit: {requests: 4, unit: Hour}, cost: {request: {from: Number, number: 2}}}]"),
+        limited(
+            "ranges",
+            "[{clientSelectors: [{sourceCIDR: {value: 127.0.0.0/8}}], limit: {requests: 9, unit: Hour}},
+              {clientSelectors: [{sourceCIDR: {value: 127.0.0.0/8}}], limit: {requests: 1, unit: Hour}}]",
+        ),
+        limited("watched", "[{limit: {requests: 1, unit: Hour}, shadowMode: true}]"),
+        limited("shared", "[{limit: {requests: 3, unit: Hour}, shared: true}]").replace(
+            "kind: HTTPRoute, name: shared}]",
+            "kind: HTTPRoute, name: shared}, {group: gateway.networking.k8s.io, kind: HTTPRoute, name: sharing}]",
+        ),
+        http_route("sharing", "  hostnames: [sharing.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]"),
+        secret,
+        "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: ClientTrafficPolicy
+metadata: {name: clients, namespace: infra}
+spec:
+  targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]
+  headers: {disableRetryAfterHeader: false}"
+            .to_owned(),
+    ];
+    let host = Host::start(AGENT, &program, &documents.each_ref().map(String::as_str));
+    let each = |user: &str| get("each.example.com/").header("x-user", user);
+
+    // Nobody gets in while nobody counts.
+    each("ann").until(port, |answer| answer.status == 500, || host.log()).await;
+
+    let mut redis = redis(folder.path(), &["--port", &redis_port.to_string()]);
+    let text = std::fs::read_to_string(host.configuration()).unwrap();
+    let configure = |redis: &str, more: &str| {
+        let text = format!("{text}rateLimit: {{backend: {{type: Redis, redis: {{{redis}}}}}{more}}}\n");
+        std::fs::write(host.configuration(), text).unwrap();
+    };
+    let told = || host.log().matches("the rate limit service accepted its configuration").count();
+    let has_its_limits = async |before: usize| {
+        let told = async || if told() > before { Ok(()) } else { Err(host.log()) };
+        wait::until("the limits", told).await;
+    };
+    let plain = format!("url: '127.0.0.1:{redis_port}'");
+    configure(&plain, "");
+    has_its_limits(0).await;
+    get("watched.example.com/").until(port, |answer| answer.status == 200, || host.log()).await;
+
+    assert_eq!(answers(port, &each("ann"), 3).await, [200, 200, 429], "{}", host.log());
+    let denied = each("ann").of(port).await.unwrap();
+    let seconds = denied.header("retry-after").and_then(|it| it.parse::<u32>().ok());
+    assert!(seconds.is_some_and(|it| (1..=3600).contains(&it)), "{denied:?}");
+    assert_eq!(answers(port, &each("bob"), 1).await, [200], "everybody for themselves");
+    assert_eq!(answers(port, &get("dear.example.com/"), 3).await, [200, 200, 429], "each costs two");
+    assert_eq!(answers(port, &get("ranges.example.com/"), 2).await, [200, 429], "both rules about a range count");
+    assert_eq!(answers(port, &get("watched.example.com/"), 3).await, [200, 200, 200], "it only counts");
+    assert_eq!(answers(port, &get("shared.example.com/"), 2).await, [200, 200]);
+    assert_eq!(answers(port, &get("sharing.example.com/"), 2).await, [200, 429], "both routes use up one limit");
+
+    // A circuit breaker that allows no call to the service leaves every request undecided.
+    configure(&plain, ", failClosed: true, serviceSettings: {circuitBreaker: {maxParallelRequests: 0}}");
+    let is_cut_off = async || match answers(port, &each("ann"), 1).await.as_slice() {
+        [500] if told() > 1 => Ok(()),
+        other => Err(format!("{other:?}\n{}", host.log())),
+    };
+    wait::until("the circuit breaker", is_cut_off).await;
+    assert_eq!(answers(port, &each("eve"), 3).await, [500; 3]);
+    configure(&plain, "");
+    each("ann").until(port, |answer| answer.status == 429, || host.log()).await;
+
+    // Without Redis nobody knows: requests pass, unless that is forbidden.
+    redis.kill().await.unwrap();
+    each("ann").until(port, |answer| answer.status == 200, || host.log()).await;
+
+    for (index, Form { said, .. }) in forms.iter().enumerate() {
+        let before = told();
+        configure(said, ", failClosed: true");
+        has_its_limits(before).await;
+        let user = each(&format!("user-{index}"));
+        user.until(port, |answer| answer.status == 200, || host.log()).await;
+        assert_eq!(answers(port, &user, 2).await, [200, 429], "{said}\n{}", host.log());
+    }
+
+    // A service that finds no Redis doesn't start, and the explanation says what that means.
+    for (more, status, verdict) in [("", 200, "yes"), (", failClosed: true", 500, "no")] {
+        configure(&plain, more);
+        wait::until("what is said of a service that is gone", async || {
+            each("ann").until(port, |answer| answer.status == status, || host.log()).await;
+            let report = host.explain("HTTPRoute", "shop", "each").await.map_err(|error| format!("{error:#}"))?;
+            let warming = report.pointer("/layers/4").cloned().unwrap_or_default();
+            let is_said = warming["verdict"] == verdict && warming.to_string().contains("EGX-5106");
+            if is_said { Ok(()) } else { Err(warming.to_string()) }
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_redis_that_is_down_is_named_on_the_route_and_the_policy() {
+    require_service();
+    let _port = SERVICE_PORT.lock().await;
+    let cart = Backend::start("cart").await;
+    let (port, folder) = (free_port(), tempfile::tempdir().unwrap());
+    let documents = [
+        GATEWAY.replace("port: 8080", &format!("port: {port}")),
+        service("shop", "cart", &[("127.0.0.1", cart.port)]),
+        limited("page", "[{limit: {requests: 1, unit: Hour}}]"),
+    ];
+    let host = Host::start(AGENT, &envoy::binary(), &documents.each_ref().map(String::as_str));
+    let page = get("page.example.com/");
+    // The Route fails closed until a rate limit service is configured.
+    page.until(port, |answer| answer.status == 500, || host.log()).await;
+    let text = std::fs::read_to_string(host.configuration()).unwrap();
+
+    for (fail_closed, status, severity, consequence) in
+        [(false, 200, Severity::Warning, "aren't rate limited"), (true, 500, Severity::Error, "got 500")]
+    {
+        // With a new port, only the service that has the new configuration can respond with 429.
+        let redis_port = free_port().to_string();
+        let mut redis = redis(folder.path(), &["--port", &redis_port]);
+        let backend = format!("{{type: Redis, redis: {{url: '127.0.0.1:{redis_port}'}}}}");
+        let limits = format!("rateLimit: {{backend: {backend}, timeout: 100ms, failClosed: {fail_closed}}}");
+        std::fs::write(host.configuration(), format!("{text}{limits}\n")).unwrap();
+        page.until(port, |answer| answer.status == 429, || host.log()).await;
+
+        redis.kill().await.unwrap();
+        wait::until(&format!("the finding with failClosed: {fail_closed}"), async || -> anyhow::Result<()> {
+            let statuses = answers(port, &page, 6).await;
+            anyhow::ensure!(statuses == [status; 6], "expected {status}, got {statuses:?}\n{}", host.log());
+            let words = ["rate limit service", "Redis", consequence];
+            route_and_policy_report(&host, "BackendTrafficPolicy", "EGX-5106", severity, &words).await
+        })
+        .await;
+    }
+}

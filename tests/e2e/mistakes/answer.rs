@@ -1,0 +1,68 @@
+//! What `explain` and `status` answer, read as a program would, and held against what a case expects.
+
+use std::ffi::OsString;
+
+use gateway_shared::reports::report::Report;
+use gateway_shared::reports::status::{Row, State, StatusList};
+use gateway_tests::mistakes::Case;
+use kubectl_gateway::exit::Exit;
+use kubectl_gateway::render::style::Environment;
+
+/// What the plugin says to these words: how it ends, stdout and stderr.
+pub(crate) fn plugin(words: &[&str], stdin: &str) -> (Exit, String, String) {
+    let arguments: Vec<OsString> =
+        std::iter::once("kubectl-gateway").chain(words.iter().copied()).map(OsString::from).collect();
+    let environment =
+        Environment { variables: [("LANG".to_owned(), "C.UTF-8".to_owned())].into(), terminal: false, columns: None };
+    let (mut out, mut err) = (Vec::new(), Vec::new());
+    let exit = kubectl_gateway::run(arguments, &environment, &mut stdin.as_bytes(), &mut out, &mut err);
+    let text = |bytes| String::from_utf8(bytes).expect("it prints text");
+    (exit, text(out), text(err))
+}
+
+/// The explanation of what `case` asks about; `source` says whom to ask.
+pub(crate) fn explain(case: &Case, source: &[&str], stdin: &str) -> Result<(Exit, Report), String> {
+    let (exit, out, err) = ask(case, &[source, &["-o", "json"]].concat(), stdin);
+    let report = serde_json::from_str(&out).map_err(|error| format!("explain gives no report: {error}\n{out}{err}"))?;
+    Ok((exit, report))
+}
+
+/// The manifests on `stdin` after the fix that `explain` has for what `case` asks about.
+pub(crate) fn fix(case: &Case, source: &[&str], stdin: &str) -> Result<String, String> {
+    match ask(case, &[source, &["--fix=apply"]].concat(), stdin) {
+        (Exit::Fine, fixed, _) if !fixed.is_empty() => Ok(fixed),
+        (exit, _, err) => Err(format!("there is no fix that can be applied: {exit:?}, {err}")),
+    }
+}
+
+/// Has the agent's own files changed by the fix that `explain` has for what `case` asks about.
+pub(crate) fn apply_fix(case: &Case, agent: &[&str]) -> Result<(), String> {
+    match ask(case, &[agent, &["--fix=apply"]].concat(), "") {
+        (Exit::Fine, ..) => Ok(()),
+        (exit, _, err) => Err(format!("live, there is no fix that can be applied: {exit:?}, {err}")),
+    }
+}
+
+fn ask(case: &Case, flags: &[&str], stdin: &str) -> (Exit, String, String) {
+    let (kind, key) = case.head.ask.split_once(' ').unwrap_or_default();
+    let (namespace, name) = key.split_once('/').unwrap_or(("default", key));
+    let object = format!("{kind}/{name}");
+    plugin(&[&["explain", &object, "-n", namespace], flags].concat(), stdin)
+}
+
+/// How every object does.
+pub(crate) fn states(source: &[&str], stdin: &str) -> Result<Vec<Row>, String> {
+    let words = [&["status", "-A", "-o", "json"], source].concat();
+    let (_, out, err) = plugin(&words, stdin);
+    let list: StatusList =
+        serde_json::from_str(&out).map_err(|error| format!("status gives no list: {error}\n{out}{err}"))?;
+    Ok(list.items)
+}
+
+/// An error if any object, be it asked about or not, has anything to complain about.
+pub(crate) fn all_are_well(states: &[Row]) -> Result<(), String> {
+    match states.iter().find(|row| matches!(row.state, State::Broken | State::Warning)) {
+        Some(Row { object, parent, state, why, .. }) => Err(format!("{object} at {parent} is {state:?}: {why}")),
+        None => Ok(()),
+    }
+}

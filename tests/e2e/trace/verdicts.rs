@@ -1,0 +1,166 @@
+//! A trace has the verdict and the warnings that `explain` has for its rule and listener.
+
+use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::facts::evidence::{
+    FleetEvidence, InfraFacts, Known, LiveEvidence, ProxyFacts, SnapshotFacts,
+};
+use gateway_shared::reports::facts::sources::Sources;
+use gateway_shared::trace::report::Rating;
+use gateway_shared::trace::request::Request;
+use gateway_shared::trace::trace;
+use gateway_tests::client::get;
+use gateway_tests::traffic::server::{Behavior, Reply, Server};
+use kubectl_gateway::exit::Exit::{Fine, Problem};
+use tokio::net::UdpSocket;
+
+use super::scene::{HTTP, Scene, TO_APP, app, policy, route};
+use super::{frame, live, translated};
+
+const URL: &str = "http://shop.test:PORT/cart";
+
+/// Waits until the proxy has the Route, and sends `count` requests for `path`.
+async fn send(scene: &Scene, path: &str, count: usize) {
+    scene.shows(&[URL], Fine, &[]).await;
+    for _ in 0..count {
+        get(&format!("shop.test{path}")).of(scene.port).await.expect("Envoy responds");
+    }
+}
+
+#[tokio::test]
+async fn failures_on_one_path_are_a_warning_and_predict_no_status() {
+    let server =
+        Server::start(Behavior::script(|it| if it.path == "/report" { Reply::Status(500) } else { Reply::Success }))
+            .await;
+    let scene = Scene::start(HTTP, &[&route("HTTPRoute", &[TO_APP]), &app(&[server.port])]);
+    send(&scene, "/cart", 400).await;
+    send(&scene, "/report", 6).await;
+    scene.shows(&[URL], Fine, &["answer ‼ the response of Backend n/app", "got 500"]).await;
+}
+
+#[tokio::test]
+async fn one_failing_endpoint_of_three_is_named() {
+    let mut servers = Vec::new();
+    for reply in [Reply::Success, Reply::Status(500), Reply::Success] {
+        servers.push(Server::start(Behavior::always(reply)).await);
+    }
+    let ports: Vec<u16> = servers.iter().map(|server| server.port).collect();
+    let scene = Scene::start(HTTP, &[&route("HTTPRoute", &[TO_APP]), &app(&ports)]);
+    send(&scene, "/cart", 60).await;
+    let output = scene.shows(&[URL], Fine, &["answer ‼", "EGX-5124"]).await;
+    let mentions = |port: u16| output.matches(&format!(":{port}")).count();
+    assert!(mentions(ports[1]) > mentions(ports[0]), "{output}");
+}
+
+#[tokio::test]
+async fn rewrite_that_makes_every_response_404_is_neutral_and_warned_about() {
+    let server =
+        Server::start(Behavior::script(
+            |it| if it.path.starts_with("/api") { Reply::Success } else { Reply::Status(404) },
+        ))
+        .await;
+    let rewrite =
+        "filters: [{type: URLRewrite, urlRewrite: {path: {type: ReplacePrefixMatch, replacePrefixMatch: /}}}]";
+    let rule = format!("matches: [{{path: {{value: /api}}}}], {rewrite}, {TO_APP}");
+    let scene = Scene::start(HTTP, &[&route("HTTPRoute", &[&rule]), &app(&[server.port])]);
+    let url = "http://shop.test:PORT/api/cart";
+    scene.shows(&[url, "--live"], Fine, &["rewrites the path to /cart", "live · 404"]).await;
+    for _ in 0..30 {
+        get("shop.test/api/cart").of(scene.port).await.expect("Envoy responds");
+    }
+    scene.shows(&[url], Fine, &["answer ‼", "EGX-5123"]).await;
+}
+
+#[tokio::test]
+async fn redirects_that_do_not_end_fail() {
+    let redirect = |from: &str, to: &str| {
+        let target = format!("{{port: PORT, path: {{type: ReplaceFullPath, replaceFullPath: {to}}}}}");
+        format!(
+            "matches: [{{path: {{value: {from}}}}}], filters: [{{type: RequestRedirect, requestRedirect: {target}}}]"
+        )
+    };
+    let server = Server::start(Behavior::always(Reply::Success)).await;
+    let rules = [
+        redirect("/self", "/self"),
+        redirect("/a", "/b"),
+        redirect("/b", "/a"),
+        redirect("/old", "/cart"),
+        TO_APP.to_owned(),
+    ];
+    let scene = Scene::start(HTTP, &[&route("HTTPRoute", &rules.each_ref().map(String::as_str)), &app(&[server.port])]);
+    let output = scene.shows(&["http://shop.test:PORT/old", "--live"], Fine, &["answer ✓ 302", "live ✓ 302"]).await;
+    assert!(!output.contains("loops"), "{output}");
+    for url in ["http://shop.test:PORT/self", "http://shop.test:PORT/a"] {
+        scene.shows(&[url], Problem, &["answer ✗ 302", "the redirect loops", "EGX-2214"]).await;
+        scene.shows(&[url, "--live"], Problem, &["live ✗ 302"]).await;
+    }
+}
+
+#[tokio::test]
+async fn broken_rule_does_not_fail_the_trace_of_another_rule() {
+    let mut server = Server::start(Behavior::always(Reply::Success)).await;
+    let missing = "matches: [{path: {value: /gone}}], backendRefs: [{name: missing, port: 80}]";
+    let scene = Scene::start(HTTP, &[&route("HTTPRoute", &[missing, TO_APP]), &app(&[server.port])]);
+    scene.shows(&[URL], Fine, &["answer ✓"]).await;
+    scene.shows(&["http://shop.test:PORT/gone"], Problem, &["answer ✗ 500", "n/missing"]).await;
+    server.restart(Behavior::Closed).await;
+    send(&scene, "/cart", 30).await;
+    scene.shows(&[URL], Problem, &["answer ✗ 503", "EGX-5105"]).await;
+}
+
+#[tokio::test]
+async fn unready_endpoint_gets_requests_in_panic_mode_unless_that_is_disabled() {
+    let server = Server::start(Behavior::always(Reply::Success)).await;
+    let unready = gateway_tests::manifests::service("n", "web", &[("127.0.0.1", server.port)])
+        .replace("ready: true", "ready: false");
+    let route = route("HTTPRoute", &["backendRefs: [{name: web, port: 80}]"]);
+    let scene = Scene::start(HTTP, &[&route, &unready]);
+    get("other.test/").until(scene.port, |answer| answer.status == 404, || scene.log()).await;
+    let (_, output) = scene.trace(&[URL]).await;
+    assert!(output.contains("panic mode") && !output.contains("503") && !output.contains("answer ✓"), "{output}");
+    let output = scene.shows(&[URL, "--live"], Fine, &["Envoy is in panic mode", "live ✓ 200", "EGX-2203"]).await;
+    assert!(!output.contains("differs"), "{output}");
+
+    scene.apply(HTTP, &[&route, &unready, &policy("BackendTrafficPolicy", "healthCheck: {panicThreshold: 0}")]);
+    let output = scene.shows(&[URL, "--live"], Problem, &["answer ✗ 503", "live ✗ 503"]).await;
+    assert!(!output.contains("differs"), "{output}");
+}
+
+#[tokio::test]
+async fn silent_dns_server_fails_the_trace_and_is_named() {
+    let dns = UdpSocket::bind("127.0.0.1:0").await.expect("loopback has a free port");
+    let settings = format!(
+        "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyProxy
+metadata: {{name: settings, namespace: n}}
+spec:
+  bootstrap:
+    type: JSONPatch
+    jsonPatches:
+    - op: add
+      path: /typed_dns_resolver_config
+      value:
+        name: envoy.network.dns_resolver.cares
+        typed_config:
+          '@type': type.googleapis.com/envoy.extensions.network.dns_resolver.cares.v3.CaresDnsResolverConfig
+          resolvers: [{{socket_address: {{address: 127.0.0.1, port_value: {}}}}}]",
+        dns.local_addr().expect("a bound socket has an address").port()
+    );
+    let named = app(&[1]).replace("ip: {address: 127.0.0.1", "fqdn: {hostname: cart.corp.test");
+    let scene = Scene::start(HTTP, &[&settings, &route("HTTPRoute", &[TO_APP]), &named]);
+    scene.shows(&[URL], Problem, &["answer ✗", "DNS", "cart.corp.test"]).await;
+}
+
+#[test]
+fn gateway_without_an_address_is_warned_about_and_an_unqueried_proxy_is_unknown() {
+    let (outcome, sources) = (translated(&(frame(8080, 1) + &live::route("a", "echo"))), Sources::default());
+    let fleet = FleetEvidence {
+        snapshot: Known::Is(SnapshotFacts { table: (*outcome.snapshots["n/edge"].table).clone(), held_back: None }),
+        proxies: Known::Is(vec![ProxyFacts { connected: true, ..ProxyFacts::default() }]),
+        infra: Known::Is(InfraFacts { wanted: 1, ready: 1, behind_service: true, ..InfraFacts::default() }),
+    };
+    let live = LiveEvidence { fleets: [("n/edge".into(), fleet)].into(), ..LiveEvidence::default() };
+    let request = Request::parse("GET", "http://a.test:8080/", &[], None).expect("it is a request");
+    let found = trace(&Facts::new(&outcome, &sources, Some(&live)), &request, None).expect("there is one Gateway");
+    assert_eq!(found.other_findings().filter(|it| it.code == "EGX-6102").count(), 1, "{found:#?}");
+    assert_eq!(found.rating(), Rating::Unknown, "{found:#?}");
+}

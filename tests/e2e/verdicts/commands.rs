@@ -1,0 +1,241 @@
+//! Runs `status`, `explain`, `wait`, `stats` and `check` against one agent, and compares their verdicts.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, anyhow, ensure};
+use gateway_shared::reports::report::{Finding, Layer, LayerName, Report, Severity, Subject, Verdict};
+use gateway_shared::reports::status::{Row, State, StatusList};
+use gateway_tests::envoy;
+use gateway_tests::host::Host;
+use kubectl_gateway::exit::Exit;
+use serde_json::Value;
+
+use crate::mistakes::answer::plugin;
+
+/// Reports by object, as `KIND/NAME`.
+pub(super) type Reports = BTreeMap<String, Report>;
+
+/// A result that is wrong.
+#[derive(Debug)]
+pub(super) struct Disagreement {
+    /// The rule that it breaks.
+    pub(super) kind: &'static str,
+    /// The object, as `KIND/NAME`; empty if the result is about all objects.
+    pub(super) object: String,
+    /// What was seen.
+    pub(super) seen: String,
+}
+
+/// A standalone agent with its Envoys, and the plugin's commands for it.
+pub(super) struct Commands {
+    pub(super) host: Host,
+}
+
+impl Commands {
+    /// Starts an agent on these manifests.
+    pub(super) fn start(documents: &[String]) -> Self {
+        let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
+        Self { host: Host::start(env!("CARGO_BIN_EXE_agent_under_test"), &envoy::binary(), &documents) }
+    }
+
+    /// Runs `command` for `objects`, and returns its exit code, stdout and stderr.
+    pub(super) fn run(&self, command: &str, objects: &[String]) -> (Exit, String, String) {
+        let api = self.host.api();
+        let mut words: Vec<&str> = command.split(' ').chain(objects.iter().map(String::as_str)).collect();
+        if !objects.is_empty() {
+            words.extend(["-n", "shop"]);
+        }
+        words.extend(["--agent", &api]);
+        let panicked = |_| (Exit::Usage, String::new(), "the plugin panics".to_owned());
+        std::panic::catch_unwind(|| plugin(&words, "")).unwrap_or_else(panicked)
+    }
+
+    /// The JSON documents that `command` prints.
+    fn json(&self, command: &str, objects: &[String]) -> anyhow::Result<(Exit, Vec<Value>)> {
+        let (exit, out, err) = self.run(&format!("{command} -o json"), objects);
+        let documents: Result<Vec<Value>, _> = serde_json::Deserializer::from_str(&out).into_iter().collect();
+        let documents = documents.ok().filter(|documents| !documents.is_empty());
+        Ok((exit, documents.with_context(|| format!("`{command}` exits with {exit:?} and no JSON: {out}{err}"))?))
+    }
+
+    fn reports(&self, command: &str, objects: &[String]) -> anyhow::Result<(Exit, Reports)> {
+        let (exit, documents) = self.json(command, objects)?;
+        let mut reports = Reports::new();
+        for document in documents {
+            let items = document.get("items").unwrap_or(&document).as_array().cloned();
+            for item in items.unwrap_or_else(|| vec![document]) {
+                let report: Report = serde_json::from_value(item)?;
+                reports.insert(name(&report.object), report);
+            }
+        }
+        Ok((exit, reports))
+    }
+
+    /// The report of `explain` for each of `objects`.
+    pub(super) fn explain(&self, objects: &[String]) -> anyhow::Result<Reports> {
+        let (exit, reports) = self.reports("explain", objects)?;
+        ensure!(reports.len() == objects.len(), "`explain` has {} reports for {objects:?}", reports.len());
+        ensure!(exit == exit_for(reports.values().map(state)), "the exit code of `explain` is {exit:?}");
+        Ok(reports)
+    }
+
+    /// The text of `explain`, for the message of a failed test.
+    pub(super) fn explanation(&self, objects: &[String]) -> String {
+        let (_, out, err) = self.run("explain", objects);
+        out + &err
+    }
+
+    /// Waits until `wait` exits with 0 for `objects`. The agent may still be starting.
+    pub(super) fn wait_until_serving(&self, objects: &[String]) -> anyhow::Result<()> {
+        let (exit, out, err) = eventually(Duration::from_secs(60), || match self.run("wait --timeout=40s", objects) {
+            (Exit::Undetermined, out, err) => Err(anyhow!("the agent doesn't respond: {out}{err}{}", self.host.log())),
+            result => Ok(result),
+        })?;
+        ensure!(exit == Exit::Fine, "`wait` exits with {exit:?} before the traffic:\n{out}{err}");
+        Ok(())
+    }
+
+    /// Where the other commands differ from the `reports` of `explain`.
+    pub(super) fn disagreements(&self, reports: &Reports) -> anyhow::Result<Vec<Disagreement>> {
+        let states: BTreeMap<String, State> = reports.iter().map(|(name, it)| (name.clone(), state(it))).collect();
+        let (exit, list) = self.json("status -A", &[])?;
+        let rows = serde_json::from_value::<StatusList>(list.into_iter().next().unwrap_or_default())?.items;
+        let mut found = of_status(exit, &rows, &states);
+        found.extend(self.of_check(&rows)?);
+        found.extend(self.of_wait("wait --timeout=1ms", &[State::Serving, State::Warning], &states)?);
+        found.extend(self.of_wait("wait --timeout=1ms --fail-on=warning", &[State::Serving], &states)?);
+        let failed =
+            |error| vec![Disagreement { kind: "stats fails", object: String::new(), seen: format!("{error}") }];
+        found.extend(self.of_stats(reports).unwrap_or_else(failed));
+        Ok(found)
+    }
+
+    /// `wait` lists exactly the objects whose state isn't among those that `pass`.
+    fn of_wait(
+        &self,
+        command: &str,
+        pass: &[State],
+        states: &BTreeMap<String, State>,
+    ) -> anyhow::Result<Vec<Disagreement>> {
+        let (exit, listed) = self.reports(command, &states.keys().cloned().collect::<Vec<_>>())?;
+        let differs = |(object, state): (&String, &State)| {
+            let passed = exit == Exit::Fine || !listed.contains_key(object);
+            let seen = format!("explain: {state:?}; `{command}` {} it", if passed { "passes" } else { "fails" });
+            let kind = "wait differs from explain";
+            (passed != pass.contains(state)).then(|| Disagreement { kind, object: object.clone(), seen })
+        };
+        Ok(states.iter().filter_map(differs).collect())
+    }
+
+    /// Each flow of `stats` has its object's state, and an object whose traffic fails has a flow.
+    fn of_stats(&self, reports: &Reports) -> anyhow::Result<Vec<Disagreement>> {
+        let (_, traffic) = self.json("stats --for=1s", &[])?;
+        let lists = traffic.iter().flat_map(|it| ["gateways", "routes"].map(|list| it.get(list)?.as_array()));
+        let flows: Vec<&Value> = lists.flatten().flatten().collect();
+        let mut found = Vec::new();
+        for (object, report) in reports.iter().filter(|(_, report)| has_flows(&report.object)) {
+            let text =
+                |flow: &Value, path: &str| flow.pointer(path).and_then(Value::as_str).unwrap_or("none").to_owned();
+            let own = flows
+                .iter()
+                .filter(|it| format!("{}/{}", text(it, "/object/kind"), text(it, "/object/name")) == *object);
+            let shown: Vec<String> = own.map(|flow| text(flow, "/state")).collect();
+            let expected = state(report);
+            let is_about_traffic = |layer: &Layer| {
+                layer.name == LayerName::Warming && (layer.verdict == Verdict::No || layer.has_warning())
+            };
+            let kind = if shown.iter().any(|shown| shown != expected.name()) {
+                "stats differs from explain"
+            } else if shown.is_empty() && report.layers.iter().any(is_about_traffic) {
+                "stats omits an object whose traffic fails"
+            } else {
+                continue;
+            };
+            found.push(Disagreement {
+                kind,
+                object: object.clone(),
+                seen: format!("explain: {expected:?}; stats: {shown:?}"),
+            });
+        }
+        Ok(found)
+    }
+
+    /// `check` is as bad as the worst traffic of a Gateway or Route.
+    fn of_check(&self, rows: &[Row]) -> anyhow::Result<Option<Disagreement>> {
+        let (exit, documents) = self.json("check", &[])?;
+        let checks = documents.iter().filter_map(|it| it.get("checks")?.as_array()).flatten();
+        let has = |state: &str| checks.clone().any(|check| check.get("state").is_some_and(|it| it == state));
+        let rows = rows.iter().filter(|row| has_flows(&row.object));
+        let worst = rows.clone().filter(|row| row.layer == Some(LayerName::Warming)).map(|row| row.state).min();
+        let agrees = match worst {
+            Some(State::Broken) => exit == Exit::Problem && has("bad"),
+            Some(State::Warning) => exit == Exit::Fine && has("doubtful"),
+            _ if rows.clone().all(|row| row.state == State::Serving) => exit == Exit::Fine && !has("doubtful"),
+            // `check` doesn't judge the configuration.
+            _ => true,
+        };
+        let seen = format!("status: {worst:?}; check: {exit:?}, {}", Value::from(documents.clone()));
+        Ok((!agrees).then(|| Disagreement { kind: "check differs from status", object: String::new(), seen }))
+    }
+}
+
+fn of_status(exit: Exit, rows: &[Row], states: &BTreeMap<String, State>) -> Vec<Disagreement> {
+    let mut found = Vec::new();
+    for (object, state) in states {
+        let shown: Vec<State> = rows.iter().filter(|row| name(&row.object) == *object).map(|row| row.state).collect();
+        if shown != [*state] {
+            let seen = format!("explain: {state:?}; status: {shown:?}");
+            found.push(Disagreement { kind: "status differs from explain", object: object.clone(), seen });
+        }
+    }
+    if exit != exit_for(rows.iter().map(|row| row.state)) {
+        let kind = "the exit code of status differs from its rows";
+        found.push(Disagreement { kind, object: String::new(), seen: format!("{exit:?}") });
+    }
+    found
+}
+
+fn has_flows(object: &Subject) -> bool {
+    object.kind == "Gateway" || object.kind.ends_with("Route")
+}
+
+fn exit_for(states: impl Iterator<Item = State>) -> Exit {
+    let exit = |state| match state {
+        State::Broken => Some(Exit::Problem),
+        State::Unknown => Some(Exit::Undetermined),
+        _ => None,
+    };
+    states.filter_map(exit).min().unwrap_or(Exit::Fine)
+}
+
+/// `KIND/NAME`.
+pub(super) fn name(object: &Subject) -> String {
+    format!("{}/{}", object.kind, object.name)
+}
+
+/// The errors and warnings of `report`.
+pub(super) fn findings(report: &Report) -> impl Iterator<Item = &Finding> {
+    report.layers.iter().flat_map(|layer| &layer.findings).filter(|finding| finding.severity != Severity::Info)
+}
+
+/// The state that a reader of `report` sees.
+pub(super) fn state(report: &Report) -> State {
+    match report.verdict {
+        Verdict::No => State::Broken,
+        _ if report.layers.iter().any(Layer::has_warning) => State::Warning,
+        Verdict::Yes => State::Serving,
+        Verdict::Unknown | Verdict::NotReached => State::Unknown,
+    }
+}
+
+/// Repeats `attempt` until it succeeds. After `patience`, returns its last error.
+pub(super) fn eventually<T>(patience: Duration, mut attempt: impl FnMut() -> anyhow::Result<T>) -> anyhow::Result<T> {
+    let start = Instant::now();
+    loop {
+        match attempt() {
+            Err(_) if start.elapsed() < patience => std::thread::sleep(Duration::from_millis(300)),
+            result => return result,
+        }
+    }
+}

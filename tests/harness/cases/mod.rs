@@ -1,0 +1,106 @@
+//! Cases: manifests, the configuration they are translated with, and what was fetched for them.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::{Context as _, anyhow};
+use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_shared::config::Config;
+use gateway_shared::pipeline::{self, Outcome};
+use gateway_shared::resources::Resources;
+use gateway_shared::resources::decode::{self, Decoded};
+use gateway_shared::resources::externals::Externals;
+use gateway_shared::translate::status::object::{ObjectStatus, object_statuses};
+
+pub mod mutants;
+
+/// One case.
+#[derive(Debug)]
+pub struct Case {
+    /// What its folder is called.
+    pub name: String,
+    /// The objects, as a cluster has stored them.
+    pub manifests: String,
+    config: Config,
+    externals: Option<Arc<Externals>>,
+}
+
+/// The cases in `folders` whose names contain `only`.
+///
+/// # Errors
+/// When a file can't be read, or there is none.
+pub fn read(folders: &[PathBuf], only: &str) -> anyhow::Result<Vec<Case>> {
+    let mut found = Vec::new();
+    for folder in folders {
+        let entries = fs::read_dir(folder).with_context(|| folder.display().to_string())?;
+        let mut cases: Vec<PathBuf> = entries.map(|entry| Ok(entry?.path())).collect::<anyhow::Result<_>>()?;
+        cases.sort();
+        let named = |path: &PathBuf| path.file_name().is_some_and(|name| name.to_string_lossy().contains(only));
+        for case in cases.iter().filter(|path| named(path) && path.join("in.yaml").is_file()) {
+            found.push(Case::read(case).with_context(|| case.display().to_string())?);
+        }
+    }
+    if found.is_empty() {
+        return Err(anyhow!("no case is called {only:?}"));
+    }
+    Ok(found)
+}
+
+impl Case {
+    fn read(folder: &Path) -> anyhow::Result<Self> {
+        let beside = |name: &str| {
+            let file = folder.join(name);
+            file.is_file().then(|| fs::read_to_string(file)).transpose()
+        };
+        let mut config = Config::default();
+        if let Some(text) = beside("config.yaml")? {
+            let decoded = decode::config("config.yaml", &text).map_err(|faults| anyhow!("{faults:?}"))?;
+            config = Config::new(&decoded.config);
+        }
+        let externals = beside("externals.yaml")?.map(|text| Externals::read(&text)).transpose();
+        Ok(Self {
+            name: folder.file_name().unwrap_or_default().to_string_lossy().into_owned(),
+            manifests: fs::read_to_string(folder.join("in.yaml"))?,
+            config,
+            externals: externals.map_err(|wrong| anyhow!("externals.yaml: {wrong}"))?.map(Arc::new),
+        })
+    }
+
+    /// Translates for this version of Envoy from now on.
+    pub const fn run_on(&mut self, envoy: EnvoyVersion) {
+        self.config.host_envoy = Some(envoy);
+    }
+
+    /// What `manifests` become that a cluster has stored.
+    pub fn translated(&self, manifests: &str) -> Outcome {
+        self.outcome(decode::manifests(&self.name, manifests))
+    }
+
+    /// What `manifests` become that somebody applies: with defaults, and without what breaks the definitions' rules.
+    pub fn applied(&self, manifests: &str) -> Outcome {
+        self.outcome(decode::applied(&self.name, manifests))
+    }
+
+    /// What is said of the objects.
+    pub fn statuses(&self, outcome: &Outcome) -> Vec<ObjectStatus> {
+        object_statuses(&outcome.resources, &self.config, &outcome.translation, None, &outcome.served())
+    }
+
+    /// The same, with what is kept from the translation before.
+    pub fn after(&self, manifests: &str, cache: &mut pipeline::Cache) -> Outcome {
+        pipeline::run(&self.resources(decode::applied(&self.name, manifests)), &self.config, cache)
+    }
+
+    fn outcome(&self, decoded: Decoded) -> Outcome {
+        pipeline::run(&self.resources(decoded), &self.config, &mut pipeline::Cache::default())
+    }
+
+    fn resources(&self, decoded: Decoded) -> Resources {
+        let mut resources: Resources = decoded.objects.into_iter().map(|decoded| decoded.object).collect();
+        if let Some(externals) = &self.externals {
+            resources.set_externals(Arc::clone(externals));
+        }
+        resources
+    }
+}

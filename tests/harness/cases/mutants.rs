@@ -1,0 +1,202 @@
+//! A case with one value replaced by an odd one of its type.
+
+use gateway_shared::pipeline::Outcome;
+use gateway_shared::translate::status::object::ObjectStatus;
+
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use crate::cases::Case;
+use crate::dice::Dice;
+
+/// Kinds of which no other object's routes hear when one of them is wrong.
+const ALONE: [&str; 8] = [
+    "HTTPRoute",
+    "GRPCRoute",
+    "TLSRoute",
+    "TCPRoute",
+    "UDPRoute",
+    "SecurityPolicy",
+    "BackendTrafficPolicy",
+    "EnvoyExtensionPolicy",
+];
+
+/// A changed case.
+#[derive(Debug)]
+pub struct Mutant {
+    /// The manifests, with the change.
+    pub manifests: String,
+    /// What was changed: object, field, value.
+    pub change: String,
+    kind: String,
+    name: String,
+}
+
+impl Mutant {
+    /// The routes whose status is another one than without the change, though the change is none of theirs. `outcome` is
+    /// what the mutant became.
+    pub fn neighbours_told_otherwise(&self, case: &Case, outcome: &Outcome) -> Vec<String> {
+        // A policy that goes from one route to another changes both.
+        if !ALONE.contains(&self.kind.as_str()) || self.change.contains(" spec.target") {
+            return Vec::new();
+        }
+        let (before, after) = (case.statuses(&case.applied(&case.manifests)), case.statuses(outcome));
+        let is_neighbour = |status: &&ObjectStatus| {
+            let name = status.metadata.get("name").map(|name| &**name);
+            status.kind.ends_with("Route") && (status.kind != self.kind || name != Some(&self.name))
+        };
+        let after: Vec<&ObjectStatus> = after.iter().filter(is_neighbour).collect();
+        let changed = before.iter().filter(is_neighbour).filter(|status| !after.contains(status));
+        changed.map(|status| format!("{} {:?}", status.kind, status.metadata)).collect()
+    }
+}
+
+/// Texts that somebody reads somewhere: as an address, a path, an expression, a format, a time, a name, a certificate.
+const TEXTS: &[&str] = &[
+    "",
+    " ",
+    "a b",
+    "é",
+    "a\nb",
+    "\u{1}",
+    "%",
+    "%%",
+    "%NOPE%",
+    "%REQ(A?B?C)%",
+    "%START_TIME(%n)%",
+    "(",
+    "[a-",
+    "(?x)a",
+    "[[:foo:]]",
+    "(a{500}){3}",
+    "^/a/(b|c)$",
+    "\\1",
+    "*",
+    "*.example.com",
+    "*.EXAMPLE.com",
+    "a.*.com",
+    "example.com.",
+    "example.com:80",
+    "..",
+    "/",
+    "//",
+    "/../a",
+    "/a?b",
+    "/a#b",
+    "/a%2fb",
+    "/%zz",
+    "http://example.com/a",
+    "https://[::1]:99999/",
+    ":authority",
+    ":path",
+    "host",
+    "x_under",
+    "X-Upper",
+    "a:b",
+    "0",
+    "-1",
+    "0s",
+    "1ns",
+    "999us",
+    "1ms",
+    "24h",
+    "1000000h",
+    "0.5",
+    "1Ki",
+    "0Ki",
+    "9Ei",
+    "1m",
+    "127.0.0.1",
+    "0.0.0.0",
+    "255.255.255.255",
+    "10.0.0.0/33",
+    "10.0.0.1/8",
+    "::1",
+    "::/0",
+    "fe80::1%eth0",
+    "::ffff:1.2.3.4",
+    "/var/run/a.sock",
+    "TLS_AES_128_GCM_SHA256",
+    "ECDHE-RSA-AES128-GCM-SHA256",
+    "NOPE",
+    "h2",
+    "spiffe://example.com/a",
+    "size(request.path) > 1",
+    "nope(1)",
+    "{}",
+    "[]",
+    "null",
+    "true",
+    "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----",
+    "MIIB",
+    "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",
+];
+/// Numbers at the edges of what fields hold.
+const NUMBERS: &[i64] = &[
+    0,
+    1,
+    -1,
+    2,
+    7,
+    100,
+    101,
+    199,
+    599,
+    600,
+    1_000,
+    19_001,
+    19_003,
+    65_535,
+    65_536,
+    16_777_215,
+    16_777_216,
+    2_147_483_647,
+    2_147_483_648,
+    4_294_967_295,
+    4_294_967_296,
+    9_007_199_254_740_993,
+];
+
+/// What is changed: objects somebody writes to say what is to be served, and what they refer to.
+const GROUPS: [&str; 3] = ["gateway.networking.k8s.io/", "gateway.envoyproxy.io/", "v1"];
+
+/// `manifests` with one value changed, if there is one that may be.
+pub fn mutant(manifests: &str, dice: &mut Dice) -> Option<Mutant> {
+    let documents = serde_yaml::Deserializer::from_str(manifests);
+    let mut objects: Vec<Value> = documents.filter_map(|document| Value::deserialize(document).ok()).collect();
+    let written = |object: &Value| {
+        let version = object["apiVersion"].as_str().unwrap_or_default();
+        GROUPS.iter().any(|group| version.starts_with(group)) && object["kind"] != "Namespace"
+    };
+    let places: Vec<usize> = (0..objects.len()).filter(|at| objects.get(*at).is_some_and(written)).collect();
+    let object = objects.get_mut(*dice.pick(&places)?)?;
+    let (kind, name) = (object["kind"].as_str()?.to_owned(), object.pointer("/metadata/name")?.as_str()?.to_owned());
+    let mut fields = Vec::new();
+    for part in ["spec", "data", "stringData", "endpoints", "ports"] {
+        leaves(object.get(part).unwrap_or(&Value::Null), &format!("/{part}"), &mut fields);
+    }
+    let path = dice.pick(&fields)?.clone();
+    let value = object.pointer_mut(&path)?;
+    *value = match value {
+        Value::Bool(it) => Value::Bool(!*it),
+        Value::Number(_) => (*dice.pick(NUMBERS)?).into(),
+        _ => (*dice.pick(TEXTS)?).into(),
+    };
+    let change = format!("{kind} {name} {} = {value}", path.trim_start_matches('/').replace('/', "."));
+    let manifests = objects.iter().map(|object| format!("{object}\n")).collect::<Vec<_>>().join("---\n");
+    Some(Mutant { manifests, change, kind, name })
+}
+
+/// The paths of all values below `value` that hold no others.
+fn leaves(value: &Value, path: &str, found: &mut Vec<String>) {
+    match value {
+        Value::Object(fields) => fields.iter().for_each(|(name, value)| {
+            leaves(value, &format!("{path}/{}", name.replace('~', "~0").replace('/', "~1")), found);
+        }),
+        Value::Array(items) => {
+            items.iter().enumerate().for_each(|(at, value)| leaves(value, &format!("{path}/{at}"), found));
+        }
+        Value::Null => {}
+        Value::Bool(_) | Value::Number(_) | Value::String(_) => found.push(path.to_owned()),
+    }
+}

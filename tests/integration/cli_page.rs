@@ -1,0 +1,91 @@
+//! `docs/reference/cli.md` is the help of every command, with what an example of it prints;
+//! `BLESS=1 cargo test --workspace --test integration cli_page` writes it.
+#![expect(clippy::unwrap_used, reason = "a test that can't go on has failed")]
+
+use std::ffi::OsString;
+use std::fmt::Write as _;
+use std::path::Path;
+
+use kubectl_gateway::args::command;
+use kubectl_gateway::exit::Exit;
+use kubectl_gateway::render::style::Environment;
+
+/// How wide help is written.
+const WIDTH: usize = 120;
+
+/// The most lines that an example shows.
+const LINES: usize = 24;
+
+/// What stands for the archive, which is somewhere else in every run.
+const BUNDLE: &str = "gateway-bundle.tar.gz";
+
+/// An example for each command that needs neither an agent nor a cluster, with how it ends; the archive is made first, and has
+/// what can be known without an agent. Other tests run the others: `tests/e2e/trace/commands.rs` and `tests/cluster`.
+const EXAMPLES: [(&str, Exit); 16] = [
+    ("bundle -f examples/quickstart --agent 127.0.0.1:1 -o gateway-bundle.tar.gz", Exit::Fine),
+    ("explain httproute/returns -f examples/quickstart", Exit::Problem),
+    ("status -f examples/quickstart", Exit::Problem),
+    ("status httproute --from gateway-bundle.tar.gz", Exit::Problem),
+    ("trace http://www.example.com:8888/green -f examples/quickstart", Exit::Fine),
+    ("translate -f examples/quickstart --to xds --type cluster", Exit::Fine),
+    ("graph httproute/returns -f examples/quickstart", Exit::Problem),
+    ("ir -f examples/quickstart", Exit::Fine),
+    ("snapshot -f examples/quickstart", Exit::Fine),
+    ("analyze -f examples/quickstart", Exit::Problem),
+    ("diff -f examples/quickstart/routes.yaml --against gateway-bundle.tar.gz", Exit::Fine),
+    ("install --gateway-class eg --gateway-api-crds none -o yaml", Exit::Fine),
+    ("version --client", Exit::Fine),
+    ("completion bash", Exit::Fine),
+    ("x status all --from gateway-bundle.tar.gz", Exit::Problem),
+    ("x validate --file examples/quickstart", Exit::Problem),
+];
+
+/// What `line` prints when the archive is at `bundle`.
+fn printed(line: &str, wanted: Exit, bundle: &str) -> String {
+    let words = format!("kubectl-gateway {line}");
+    let words: Vec<OsString> = words.split(' ').map(|word| word.replace(BUNDLE, bundle).into()).collect();
+    let (mut out, mut err) = (Vec::new(), Vec::new());
+    let environment =
+        Environment { variables: [("LANG".to_owned(), "C.UTF-8".to_owned())].into(), ..Environment::default() };
+    let exit = kubectl_gateway::run(words, &environment, &mut std::io::empty(), &mut out, &mut err);
+    let text = String::from_utf8(out).unwrap().replace(bundle, BUNDLE);
+    assert_eq!(exit, wanted, "{line}\n{text}{}", String::from_utf8_lossy(&err));
+    let mut shown: String = text.lines().take(LINES).map(|line| format!("{line}\n")).collect();
+    if text.lines().count() > LINES {
+        shown.push_str("…\n");
+    }
+    format!("\n```\n$ kubectl gateway {line}\n{shown}```\n")
+}
+
+/// The help of the commands below `command`, whose words are `path`, each with its examples.
+fn help(command: &mut clap::Command, path: &str, examples: &[(&str, String)], page: &mut String) {
+    for verb in command.get_subcommands_mut().filter(|verb| !verb.is_hide_set()) {
+        let path = format!("{path}{}", verb.get_name());
+        let _ = write!(page, "\n## {path}\n\n```\n{}\n```\n", verb.render_help().to_string().trim_end());
+        let of_it = examples.iter().filter(|(line, _)| line.split(' ').next() == Some(&path));
+        of_it.for_each(|(_, shown)| page.push_str(shown));
+        help(verb, &format!("{path} "), examples, page);
+    }
+}
+
+#[test]
+fn the_page_says_what_the_program_says() {
+    // The examples name relative paths. No other test of this binary does, so none notices the change of directory.
+    std::env::set_current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("..")).unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let bundle = folder.path().join(BUNDLE).display().to_string();
+    let examples = EXAMPLES.map(|(line, wanted)| (line, printed(line, wanted, &bundle)));
+    let mut page = "# CLI\n\nThe `--help` of each command, with examples. The exit code is 0 for success, 1 if a problem was found, 3 if \
+                    the result is\nunknown, 4 for a timeout, 64 for an invalid command line, and 65 for an invalid file.\n"
+        .to_owned();
+    let mut command = command("kubectl gateway").term_width(WIDTH);
+    command.build();
+    help(&mut command, "", &examples, &mut page);
+    page.push_str("\n## egctl aliases\n\nScripts that call `egctl experimental` (or `x`) with `status`, `translate`, `collect` or `validate` keep working:\n");
+    examples.iter().filter(|(line, _)| line.starts_with("x ")).for_each(|(_, shown)| page.push_str(shown));
+    if std::env::var_os("BLESS").is_some() {
+        std::fs::write("docs/reference/cli.md", &page).unwrap();
+    }
+    let written = std::fs::read_to_string("docs/reference/cli.md").unwrap_or_default();
+    assert!(written == page, "docs/reference/cli.md isn't what the program says; BLESS=1 writes it");
+}

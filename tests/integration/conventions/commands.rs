@@ -1,0 +1,75 @@
+//! Commands of ours that are printed or written down: each can be typed as it stands.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use kubectl_gateway::args::parse;
+
+use crate::conventions::{product_folders, sources};
+
+/// What a command begins with.
+const PROGRAM: &str = "kubectl gateway ";
+
+/// Words that follow the program's name in a sentence about it.
+const PROSE: &[&str] = &["installed", "and", "is", "asks", "can", "with"];
+
+#[test]
+fn every_command_that_is_printed_can_be_typed() {
+    let mut texts: Vec<(PathBuf, String)> = product_folders().into_iter().flat_map(sources).collect();
+    texts.extend(super::links::documents().into_iter().map(|path| {
+        let text = std::fs::read_to_string(&path).expect("they are text");
+        (path, text)
+    }));
+    let mut found = 0;
+    let mut wrong = Vec::new();
+    for (path, text) in &texts {
+        for (number, line) in text.lines().enumerate() {
+            for command in line.split(PROGRAM).skip(1).filter(|command| !is_prose(command)) {
+                found += 1;
+                if let Err(why) = typed(command) {
+                    wrong.push(format!("{}:{}: {PROGRAM}{command}\n  {why}", path.display(), number + 1));
+                }
+            }
+        }
+    }
+    assert!(found > 20, "only {found} commands were found: the test looks in the wrong place");
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+/// Whether `command` isn't there to be typed: a sentence, or a usage line, which has places instead of words.
+fn is_prose(command: &str) -> bool {
+    let first = command.split(|c: char| !c.is_alphanumeric() && c != '-').next().unwrap_or_default();
+    first.is_empty() || PROSE.contains(&first) || command.contains("[OPTIONS]")
+}
+
+/// Reads the command that `text` begins with. It ends where a sentence goes on: nobody can tell where, so the longest part
+/// that can be typed counts, if no flag follows it.
+fn typed(text: &str) -> Result<(), String> {
+    let text = text.split(['`', '"', '\'', '|', ';', '#', '<', ')', '…']).next().unwrap_or_default();
+    let text = text.split(" && ").next().unwrap_or_default().trim_end().trim_end_matches('\\');
+    let help = vec!["kubectl-gateway".into(), text.into(), "--help".into()];
+    if !text.trim().contains(' ') && parse(help, "kubectl gateway").is_err_and(|it| !it.use_stderr()) {
+        // The name of a verb, in a sentence about it.
+        return Ok(());
+    }
+    let words: Vec<String> =
+        text.split_whitespace().map(|word| filled(word.trim_end_matches(['.', ',', ':']))).collect();
+    let mut why = String::new();
+    for length in (1..=words.len()).rev() {
+        let (command, rest) = words.split_at(length);
+        let given = std::iter::once("kubectl-gateway").chain(command.iter().map(String::as_str)).map(OsString::from);
+        match parse(given.collect(), "kubectl gateway") {
+            Err(error) if error.use_stderr() => why = error.to_string().lines().next().unwrap_or_default().to_owned(),
+            _ if rest.first().is_some_and(|next| next.starts_with('-')) => {}
+            _ => return Ok(()),
+        }
+    }
+    Err(why)
+}
+
+/// A word with something in the place of what is filled in.
+fn filled(word: &str) -> String {
+    let mut parts = word.split('{');
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |filled, part| format!("{filled}x{}", part.split_once('}').map_or("", |(_, rest)| rest)))
+}

@@ -1,0 +1,214 @@
+//! Files form an order that reads top down: no two of them import each other, directly or round a corner.
+//!
+//! A `mod.rs` that lists what is in its own files as `file::item`, as the table of HTTP filters does, is the frame around
+//! them and doesn't import them; one with a `use` line for it does.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::path::Path;
+
+use crate::conventions::{product_folders, root, sources};
+
+/// The most source files of a folder that can be taken in at a glance.
+const MOST_FILES: usize = 16;
+
+/// A module by its names below the crate: `["xds", "cluster"]`.
+type Module = Vec<String>;
+
+/// What each module imports.
+type Imports = BTreeMap<Module, BTreeSet<Module>>;
+
+/// The code of a file without comments and without its tests, which may look further and stand at its end.
+fn code(text: &str) -> String {
+    let mut lines = text.lines().map(|line| line.split("//").next().unwrap_or_default()).peekable();
+    let mut code = String::new();
+    while let Some(line) = lines.next() {
+        if line == "#[cfg(test)]" && lines.peek().is_some_and(|next| next.contains("mod ") && next.ends_with('{')) {
+            break;
+        }
+        code.extend([line, "\n"]);
+    }
+    code
+}
+
+/// Every path that a piece of code names: those of its `use` lines, and those written out where they are used.
+fn paths(code: &str) -> Vec<String> {
+    let mut paths = Vec::new();
+    let mut lines = code.lines().map(str::trim_start);
+    while let Some(line) = lines.next() {
+        let restricted = line.strip_prefix("pub(").and_then(|line| line.split_once(") ")).map(|(_, item)| item);
+        let visible = restricted.or_else(|| line.strip_prefix("pub "));
+        let item = visible.unwrap_or(line);
+        let Some(tree) = item.strip_prefix("use ") else {
+            paths.extend(written_out(item));
+            continue;
+        };
+        let mut tree = tree.to_owned();
+        while !tree.contains(';') {
+            let Some(more) = lines.next() else { break };
+            tree.push_str(more);
+        }
+        // What is only handed on is no import: the file itself doesn't need it.
+        if visible.is_none() {
+            spell_out("", tree.trim_end_matches(';'), &mut paths);
+        }
+    }
+    paths
+}
+
+/// The paths from `crate` or `super` in a line.
+fn written_out(line: &str) -> impl Iterator<Item = String> {
+    let words = line.split(|sign: char| !sign.is_alphanumeric() && !"_:".contains(sign));
+    words.filter(|word| word.starts_with("crate::") || word.starts_with("super::")).map(str::to_owned)
+}
+
+/// `a::{b, c::{d, e}}` as `a::b`, `a::c::d` and `a::c::e`.
+fn spell_out(before: &str, tree: &str, paths: &mut Vec<String>) {
+    let tree = tree.trim();
+    let Some((head, inside)) = tree.split_once('{') else {
+        let path = tree.split(" as ").next().unwrap_or_default();
+        return paths.push(format!("{before}{path}"));
+    };
+    let before = format!("{before}{head}");
+    let inside = inside.rsplit_once('}').map_or(inside, |(inside, _)| inside);
+    let (mut depth, mut branch) = (0, String::new());
+    for sign in inside.chars().chain([',']) {
+        match sign {
+            '{' => depth += 1,
+            '}' => depth -= 1,
+            _ => {}
+        }
+        if sign != ',' || depth > 0 {
+            branch.push(sign);
+        } else if !branch.trim().is_empty() {
+            spell_out(&before, &std::mem::take(&mut branch), paths);
+        }
+    }
+}
+
+/// The module of a file.
+fn module_of(file: &Path) -> Module {
+    let names = file.with_extension("");
+    let mut names: Module = names.iter().map(|name| name.to_string_lossy().into_owned()).collect();
+    if names.last().is_some_and(|name| ["mod", "lib", "main"].contains(&name.as_str())) {
+        names.pop();
+    }
+    names
+}
+
+/// The module that `path` leads to, seen from `here`; `None` for one of another crate, and for the crate itself.
+fn target(path: &str, here: &Module, known: &BTreeSet<Module>) -> Option<Module> {
+    let mut names = path.split("::").peekable();
+    let mut module = here.clone();
+    if names.next_if_eq(&"crate").is_some() {
+        module.clear();
+    } else if !["self", "super"].contains(names.peek()?) {
+        let child: Module = here.iter().cloned().chain([(*names.peek()?).to_owned()]).collect();
+        known.get(&child)?;
+    }
+    while let Some(name) = names.next_if(|name| ["self", "super"].contains(name)) {
+        if name == "super" {
+            module.pop();
+        }
+    }
+    module.extend(names.map(str::to_owned));
+    // Behind the module stands what is in it.
+    while !module.is_empty() && !known.contains(&module) {
+        module.pop();
+    }
+    (!module.is_empty() && module != *here).then_some(module)
+}
+
+/// What the modules below `folder` import of each other.
+fn imports(folder: &str) -> Imports {
+    let base = root().join(folder);
+    let files = sources(folder).into_iter();
+    let files: Vec<(Module, String)> =
+        files.map(|(path, text)| (module_of(path.strip_prefix(&base).unwrap_or(&path)), code(&text))).collect();
+    let known: BTreeSet<Module> = files.iter().map(|(module, _)| module.clone()).collect();
+    let of = |module: &Module, code: &str| paths(code).iter().filter_map(|path| target(path, module, &known)).collect();
+    files.iter().map(|(module, code)| (module.clone(), of(module, code))).collect()
+}
+
+/// The shortest way from `start` over imports back to it, if there is one.
+fn way_back(start: &Module, imports: &Imports) -> Option<Vec<Module>> {
+    let mut ways = VecDeque::from([vec![start.clone()]]);
+    let mut seen = BTreeSet::new();
+    while let Some(way) = ways.pop_front() {
+        for next in imports.get(way.last()?).into_iter().flatten() {
+            if next == start {
+                return Some(way);
+            }
+            if seen.insert(next.clone()) {
+                ways.push_back(way.iter().chain([next]).cloned().collect());
+            }
+        }
+    }
+    None
+}
+
+/// The circles below `folder`, each once.
+fn circles(folder: &str) -> Vec<Vec<Module>> {
+    let imports = imports(folder);
+    let mut seen = BTreeSet::new();
+    let ways = imports.keys().filter_map(|module| way_back(module, &imports));
+    ways.filter(|way| seen.insert(way.iter().cloned().collect::<BTreeSet<_>>())).collect()
+}
+
+#[test]
+fn no_files_import_each_other() {
+    let mut broken = Vec::new();
+    for folder in product_folders() {
+        for circle in circles(&folder) {
+            let names: Vec<String> = circle.iter().chain(circle.first()).map(|module| module.join("::")).collect();
+            broken.push(format!("{folder}: {}", names.join(" imports ")));
+        }
+    }
+    assert!(
+        broken.is_empty(),
+        "move what closes the circle to where it belongs, a lower file or one of its own:\n{}",
+        broken.join("\n")
+    );
+}
+
+#[test]
+fn a_circle_is_found_round_corners_and_through_every_kind_of_path() {
+    let files = [
+        ("a.rs", "use std::fmt;\nuse crate::{b::{self as other, c::C}, d};\n"),
+        ("b/mod.rs", "pub mod c;\npub use c::C;\n"),
+        (
+            "b/c.rs",
+            "pub(in crate::a) fn c() -> super::super::d::D {}\n#[cfg(test)]\nmod tests {\n    use crate::a::A;\n}",
+        ),
+        ("d.rs", "// use crate::b;\nfn d() { crate::a::a() }\n"),
+    ];
+    let known: BTreeSet<Module> = files.iter().map(|(file, _)| module_of(Path::new(file))).collect();
+    let imports: Imports = files
+        .iter()
+        .map(|(file, text)| {
+            let module = module_of(Path::new(file));
+            let found = paths(&code(text)).iter().filter_map(|path| target(path, &module, &known)).collect();
+            (module, found)
+        })
+        .collect();
+    let names = |modules: &mut dyn Iterator<Item = &Module>| modules.map(|it| it.join("::")).collect::<Vec<_>>();
+    let module = |name: &str| name.split("::").map(str::to_owned).collect::<Module>();
+    assert_eq!(names(&mut imports[&module("a")].iter()), ["b", "b::c", "d"]);
+    assert_eq!(names(&mut imports[&module("b::c")].iter()), ["d"]);
+    assert_eq!(names(&mut way_back(&module("b::c"), &imports).unwrap().iter()), ["b::c", "d", "a"]);
+    assert_eq!(way_back(&module("b"), &imports), None);
+}
+
+#[test]
+fn no_folder_is_crowded() {
+    let mut files: BTreeMap<String, usize> = BTreeMap::new();
+    for (path, _) in product_folders().into_iter().flat_map(sources) {
+        let folder = path.parent().and_then(|folder| folder.strip_prefix(root()).ok()).expect("it is below the root");
+        *files.entry(folder.display().to_string()).or_default() += 1;
+    }
+    let crowded: Vec<String> = files
+        .iter()
+        .filter(|(_, count)| **count > MOST_FILES)
+        .map(|(folder, count)| format!("{folder} holds {count} source files, more than {MOST_FILES}"))
+        .collect();
+    assert!(crowded.is_empty(), "{}", crowded.join("\n"));
+}

@@ -1,0 +1,109 @@
+//! Conventions that the compiler doesn't check: pure crates, file headers and names, and links in the docs.
+
+mod commands;
+mod dependencies;
+mod import_cycles;
+mod judged;
+mod known;
+mod links;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// What the pure core must not reach.
+const IMPURE: &[&str] = &[
+    "std::fs",
+    "std::env::",
+    "std::net::Tcp",
+    "std::process",
+    "std::time::SystemTime",
+    "std::time::Instant",
+    "tokio::",
+];
+
+/// Names that say nothing about what is inside.
+const BANNED_NAMES: &[&str] = &["utils", "util", "helpers", "helper", "common", "misc"];
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+}
+
+/// The source folders of the pure crates.
+fn pure_folders() -> Vec<String> {
+    let crates = fs::read_dir(root().join("shared")).into_iter().flatten().flatten();
+    let folders = crates.map(|entry| format!("shared/{}/src", entry.file_name().display()));
+    let folders: Vec<String> = folders.filter(|folder| root().join(folder).is_dir()).collect();
+    assert!(folders.len() > 5, "no crates under shared: the test looks in the wrong place");
+    folders
+}
+
+/// The source folders of everything that ships.
+fn product_folders() -> Vec<String> {
+    [pure_folders(), vec!["agent/src".to_owned(), "plugin/src".to_owned()]].concat()
+}
+
+fn sources(folder: impl AsRef<str>) -> Vec<(PathBuf, String)> {
+    let folder = folder.as_ref();
+    let mut found = Vec::new();
+    let mut folders = vec![root().join(folder)];
+    while let Some(folder) = folders.pop() {
+        let Ok(entries) = fs::read_dir(&folder) else { continue };
+        for entry in entries.flatten() {
+            let path = entry.path();
+            if path.is_dir() {
+                folders.push(path);
+            } else if path.extension().is_some_and(|extension| extension == "rs") {
+                let text = fs::read_to_string(&path).unwrap_or_default();
+                found.push((path, text));
+            }
+        }
+    }
+    found.sort();
+    assert!(!found.is_empty(), "no sources under {folder}: the test looks in the wrong place");
+    found
+}
+
+#[test]
+fn the_pure_core_reaches_no_io_no_clock_no_environment() {
+    let mut broken = Vec::new();
+    for (path, text) in pure_folders().into_iter().flat_map(sources) {
+        // Unit tests may read files; they stand at the end.
+        let code = text.split("#[cfg(test)]").next().unwrap_or_default();
+        for line in code.lines().filter(|line| !line.trim_start().starts_with("//")) {
+            for reach in IMPURE.iter().filter(|reach| line.contains(**reach)) {
+                broken.push(format!("{}: `{reach}`: shared/ is pure", path.display()));
+            }
+        }
+    }
+    assert!(broken.is_empty(), "{}", broken.join("\n"));
+}
+
+#[test]
+fn every_file_says_first_what_it_owns() {
+    let mut broken = Vec::new();
+    for folder in ["shared", "agent", "plugin", "tests"] {
+        for (path, text) in sources(folder) {
+            if !text.starts_with("//!") {
+                broken.push(format!("{}: begins without a `//!` line", path.display()));
+            }
+            let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default();
+            if BANNED_NAMES.contains(&stem) {
+                broken.push(format!("{}: the name says nothing about what is inside", path.display()));
+            }
+        }
+    }
+    assert!(broken.is_empty(), "{}", broken.join("\n"));
+}
+
+#[test]
+fn lints_are_expected_with_a_reason_and_never_just_allowed() {
+    let mut broken = Vec::new();
+    for folder in product_folders() {
+        for (path, text) in sources(folder) {
+            if text.contains("#[allow(") || text.contains("#![allow(") {
+                broken.push(format!("{}: use `#[expect(lint, reason = \"…\")]`", path.display()));
+            }
+        }
+    }
+    assert!(broken.is_empty(), "{}", broken.join("\n"));
+}

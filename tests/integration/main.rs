@@ -1,0 +1,19 @@
+//! The tests that run the core, the agent and the plugin in this process.
+
+mod api_fields;
+mod bad_input;
+mod chart;
+mod cli_page;
+mod conventions;
+mod crds;
+mod envoy_descriptors;
+mod explain_faults;
+mod features;
+mod findings_page;
+mod incremental;
+mod ir_round_trip;
+mod ordinary_files;
+mod policy_fields;
+mod reference;
+mod xds_incremental;
+mod xds_protocol;

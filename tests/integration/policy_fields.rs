@@ -1,0 +1,341 @@
+//! Every field of a policy that somebody sets is in the IR or named in the policy's status: whichever is taken out of a full policy,
+//! something changes. The full policies have every field there is.
+#![expect(clippy::expect_used, clippy::indexing_slicing, reason = "a test that can't go on has failed")]
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use gateway_shared::config::Config;
+use gateway_shared::crds;
+use gateway_shared::ir::served::Served;
+use gateway_shared::pipeline::{self, Cache};
+use gateway_shared::resources::externals::Externals;
+use gateway_shared::resources::{Resources, decode};
+use gateway_shared::translate::status::object::object_statuses;
+use gateway_tests::certificates::Authority;
+use gateway_tests::policies::{CLIENT_TRAFFIC_SPECS, referred_to};
+use serde_json::Value;
+
+/// A kind, and policies that have all of its fields between them: some exclude each other.
+struct Full {
+    kind: &'static str,
+    /// What they are attached to.
+    target: &'static str,
+    specs: &'static str,
+    /// Fields that change nothing, as `explain` says.
+    without_effect: &'static [&'static str],
+    /// Fields that can't be tried like this, with the reason.
+    elsewhere: &'static [(&'static str, &'static str)],
+}
+
+const KINDS: [Full; 4] = [
+    Full {
+        kind: "ClientTrafficPolicy",
+        target: "Gateway edge",
+        specs: CLIENT_TRAFFIC_SPECS,
+        without_effect: &["connection.socketBufferLimit"],
+        elsewhere: &[],
+    },
+    Full {
+        kind: "BackendTrafficPolicy",
+        target: "HTTPRoute home",
+        specs: include_str!("../harness/full-policies/backend-traffic-policy.yaml"),
+        without_effect: &["connection.socketBufferLimit", "loadBalancer.dynamicModule.config"],
+        elsewhere: &[
+            ("rateLimit.global", "whatever it says, what it covers is closed; policies/enforcement.rs says until when"),
+            ("mergeType", "only with a policy above it"),
+            ("responseOverride[].response.header.remove", "it is refused, whatever it says"),
+        ],
+    },
+    Full {
+        kind: "SecurityPolicy",
+        target: "HTTPRoute home",
+        specs: include_str!("../harness/full-policies/security-policy.yaml"),
+        without_effect: &[],
+        elsewhere: &[
+            ("mergeType", "only with a policy above it"),
+            ("jwt.providers[].remoteJWKS.backendRef.", "it is refused, whatever it says"),
+            ("oidc.provider.backendRef.", "it is refused, whatever it says"),
+        ],
+    },
+    Full {
+        kind: "EnvoyExtensionPolicy",
+        target: "HTTPRoute home",
+        specs: include_str!("../harness/full-policies/envoy-extension-policy.yaml"),
+        without_effect: &[],
+        elsewhere: &[
+            ("mergeType", "only with a policy above it"),
+            ("extProc[].backendRef.", "it is refused, whatever it says"),
+            ("wasm[].code.http.sha256", "who fetches the module holds it against that"),
+            ("wasm[].code.image.sha256", "the same"),
+            ("wasm[].code.pullPolicy", "it says when to fetch it"),
+        ],
+    },
+];
+
+/// What policies of routes are put on and refer to, beside what those of Gateways do.
+const OF_ROUTES: &str = r#"
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: home, namespace: infra}
+spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: home, port: 80}]}]}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: home, namespace: infra}
+spec: {clusterIP: 10.96.0.1, ports: [{name: http, port: 80}]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: home-1, namespace: infra, labels: {kubernetes.io/service-name: home}}
+addressType: IPv4
+ports: [{name: http, port: 8080, protocol: TCP}]
+endpoints: [{addresses: [10.0.0.1]}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: helper, namespace: trust}
+spec: {ports: [{name: https, port: 443}]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: helper-1, namespace: trust, labels: {kubernetes.io/service-name: helper}}
+addressType: IPv4
+ports: [{name: https, port: 8443, protocol: TCP}]
+endpoints: [{addresses: [10.0.0.2]}]
+---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: Backend
+metadata: {name: other, namespace: infra}
+spec: {endpoints: [{ip: {address: 10.0.0.3, port: 443}}]}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: keys, namespace: trust}
+stringData: {first: a-key}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: users, namespace: trust}
+stringData: {.htpasswd: "ann:{SHA}0DPiKuNIrrVmD8IUCuw1hQxNqZc="}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: login, namespace: trust}
+stringData: {client-secret: hush, client-id: shop}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: registry, namespace: trust}
+stringData: {.dockerconfigjson: "{}"}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: envoy-oidc-hmac, namespace: envoy-gateway-system}
+stringData: {hmac-secret: hush}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: keys, namespace: infra}
+data: {jwks: '{"keys":[{"kty":"oct","k":"Yg"}]}'}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: texts, namespace: infra}
+data: {response.body: sorry, context: shop}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: script, namespace: infra}
+data: {lua: "function envoy_on_response(handle) end"}
+---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: ClientTrafficPolicy
+metadata: {name: where, namespace: infra}
+spec:
+  targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]
+  clientIPDetection: {directSourceIP: {}}
+"#;
+
+/// Modules that were fetched.
+const EXTERNALS: &str = "
+wasm:
+  https://example.com/guard.wasm: &module
+    {url: https://agent/guard.wasm, sha256: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855}
+  oci://example.com/guard:v1: *module
+";
+
+/// What a policy of `kind` with this spec is put on, and everything it refers to.
+struct World {
+    objects: String,
+}
+
+impl World {
+    fn new() -> Self {
+        let referred = referred_to(&Authority::new(), &[]);
+        let objects = format!(
+            "
+apiVersion: gateway.networking.k8s.io/v1
+kind: GatewayClass
+metadata: {{name: eg}}
+spec: {{controllerName: gateway.envoyproxy.io/gatewayclass-controller}}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {{name: edge, namespace: infra}}
+spec:
+  gatewayClassName: eg
+  infrastructure: {{parametersRef: {{group: gateway.envoyproxy.io, kind: EnvoyProxy, name: proxy}}}}
+  listeners:
+  - {{name: https, protocol: HTTPS, port: 443, hostname: shop.example.com, tls: {{certificateRefs: [{{name: shop}}]}}}}
+---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyProxy
+metadata: {{name: proxy, namespace: infra}}
+spec:
+  dynamicModules: [{{name: ours, source: {{local: {{path: /ours.so}}}}}}]
+  geoIP:
+    provider:
+      type: MaxMind
+      maxMind:
+        cityDbSource: {{local: {{path: /city}}}}
+        asnDbSource: {{local: {{path: /asn}}}}
+        ispDbSource: {{local: {{path: /isp}}}}
+        anonymousIpDbSource: {{local: {{path: /anonymous}}}}
+---
+{referred}"
+        );
+        Self { objects }
+    }
+
+    /// The IR and the policy's status.
+    fn with(&self, Full { kind, target, .. }: &Full, spec: &Value) -> String {
+        let mut spec = spec.clone();
+        let (target_kind, name) = target.split_once(' ').expect("a kind and a name");
+        spec["targetRefs"] =
+            serde_json::json!([{"group": "gateway.networking.k8s.io", "kind": target_kind, "name": name}]);
+        let policy = serde_json::json!({
+            "apiVersion": "gateway.envoyproxy.io/v1alpha1",
+            "kind": kind,
+            "metadata": {"name": "full", "namespace": "infra"},
+            "spec": spec,
+        });
+        let of_routes = if target_kind == "Gateway" { "" } else { OF_ROUTES };
+        let decoded = decode::manifests("full", &format!("{}\n---\n{policy}\n---\n{of_routes}", self.objects));
+        let mut resources: Resources = decoded.objects.into_iter().map(|decoded| decoded.object).collect();
+        resources.set_externals(Arc::new(Externals::read(EXTERNALS).expect("they can be read")));
+        let config =
+            Config { backend_enabled: true, lua_enabled: true, extension_backends_enabled: true, ..Config::default() };
+        let outcome = pipeline::run(&resources, &config, &mut Cache::default());
+        let statuses = object_statuses(&outcome.resources, &config, &outcome.translation, None, &Served::default());
+        let of_policy: Vec<&Value> = statuses.iter().filter(|it| it.kind == *kind).map(|it| &it.status).collect();
+        format!("{:#?}\n{of_policy:#?}", outcome.translation.xds)
+    }
+}
+
+/// The fields at the ends of `value`, each as a JSON pointer and as people write it.
+fn ends(value: &Value, pointer: &str, path: &str, found: &mut Vec<(String, String)>) {
+    match value {
+        Value::Object(fields) if !fields.is_empty() => {
+            for (name, value) in fields {
+                let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
+                ends(value, &format!("{pointer}/{name}"), &path, found);
+            }
+        }
+        Value::Array(items) if !items.is_empty() => {
+            for (index, value) in items.iter().enumerate() {
+                ends(value, &format!("{pointer}/{index}"), &format!("{path}[]"), found);
+            }
+        }
+        _ => found.push((pointer.to_owned(), path.to_owned())),
+    }
+}
+
+/// The same of a schema.
+fn fields(schema: &Value, path: &str, found: &mut BTreeSet<String>) {
+    if let Some(items) = schema.get("items") {
+        return fields(items, &format!("{path}[]"), found);
+    }
+    match schema.get("properties").and_then(Value::as_object).filter(|properties| !properties.is_empty()) {
+        Some(properties) => {
+            for (name, schema) in properties {
+                fields(schema, &if path.is_empty() { name.clone() } else { format!("{path}.{name}") }, found);
+            }
+        }
+        None => drop(found.insert(path.to_owned())),
+    }
+}
+
+fn without(spec: &Value, pointer: &str) -> Value {
+    let mut spec = spec.clone();
+    let (parent, last) = pointer.rsplit_once('/').expect("a pointer has a slash");
+    match spec.pointer_mut(parent).expect("it is there") {
+        Value::Object(fields) => drop(fields.remove(last)),
+        Value::Array(items) => drop(items.remove(last.parse().expect("an index"))),
+        _ => unreachable!("only these have fields"),
+    }
+    spec
+}
+
+/// Whether the fields beside one say the same: the group and kind of a reference are written out, and are what they are by default,
+/// a type is that of the field that is set, and settings without fields have nothing to say.
+fn is_said_twice(spec: &Value, pointer: &str) -> bool {
+    let is_empty = spec.pointer(pointer).and_then(Value::as_object).is_some_and(serde_json::Map::is_empty);
+    is_empty || ["/group", "/kind", "/type"].iter().any(|name| pointer.ends_with(name))
+}
+
+/// The settings of a service are those of a BackendTrafficPolicy, whose fields are tried one by one.
+const SETTINGS: &str = ".backendSettings";
+
+/// What a full policy has wrong.
+fn judge(world: &World, full: &Full) -> Vec<String> {
+    let Full { kind, target: _, specs, without_effect, elsewhere } = full;
+    let (mut covered, mut idle, mut wrong) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+    for spec in specs.split("\n---\n") {
+        let spec: Value =
+            serde_yaml::from_str::<serde_yaml::Value>(spec).and_then(serde_yaml::from_value).expect("a spec is YAML");
+        let whole = world.with(full, &spec);
+        if !whole.contains("Accepted") || whole.contains("String(\"False\")") {
+            let status = whole.rsplit("\n[").next().unwrap_or_default();
+            wrong.push(format!("{kind} isn't accepted: {spec}\n{status}"));
+            continue;
+        }
+        let mut found = Vec::new();
+        ends(&spec, "", "", &mut found);
+        for (pointer, path) in found {
+            let is_left_out = elsewhere.iter().any(|(other, _)| path.starts_with(other));
+            if !is_left_out && !is_said_twice(&spec, &pointer) && world.with(full, &without(&spec, &pointer)) == whole {
+                idle.insert(path.clone());
+            }
+            covered.insert(path);
+        }
+    }
+    let expected: BTreeSet<String> = without_effect.iter().map(|path| (*path).to_owned()).collect();
+    wrong.extend(idle.difference(&expected).map(|path| format!("{kind}: {path} changes nothing, and nobody is told")));
+    wrong.extend(expected.difference(&idle).map(|path| format!("{kind}: {path} has an effect now")));
+
+    let definitions = crds::all();
+    let definition = definitions.iter().find(|it| it["spec"]["names"]["kind"] == *kind).expect("a definition");
+    let schema = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
+    let mut all = BTreeSet::new();
+    fields(schema, "", &mut all);
+    let all: BTreeSet<&str> = all
+        .iter()
+        .map(|path| path.find(SETTINGS).map_or(path.as_str(), |at| path.split_at(at + SETTINGS.len()).0))
+        .filter(|path| !path.starts_with("target") && !elsewhere.iter().any(|(other, _)| path.starts_with(other)))
+        .collect();
+    // A field may hold whatever its author likes.
+    let is_covered = |path: &&&str| {
+        let inside = format!("{path}.");
+        covered.iter().any(|covered| covered == **path || covered.starts_with(&inside))
+    };
+    wrong.extend(all.iter().filter(|path| !is_covered(path)).map(|path| format!("{kind}: no full policy has {path}")));
+    wrong
+}
+
+#[test]
+fn every_field_of_every_policy_counts_or_is_told() {
+    let world = World::new();
+    let wrong: Vec<String> = KINDS.iter().flat_map(|full| judge(&world, full)).collect();
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
