@@ -1,4 +1,4 @@
-# Everything here does its own set-up: a machine with Rust, Python 3 and make is enough.
+# The targets download their tools into .envoy/ and .venv/. `demo` and `test` first check for system programs.
 
 export PROFILES TESTS FEATURES MODE INSTALL LOG
 PAIRS ?= $(CORPUS)/../pairs
@@ -14,6 +14,7 @@ help: ## List the targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 17
 
 demo: ## Serve examples/quickstart with Envoy and explain two routes
+	@hack/check-tools.sh demo
 	@envoy=$$(hack/get-envoy.sh) && \
 	cargo build --locked --bin gateway-agent --bin kubectl-gateway --bin demo && \
 	ENVOY_BINARY="$$envoy" $(TARGET)/debug/demo
@@ -44,9 +45,9 @@ check-platforms: .venv/cross ## Check that the plugin compiles for macOS and Win
 test-krew: ## Install, run and uninstall the plugin with krew
 	hack/test-krew.sh
 
-test: ## Run all tests that need no golden cases or cluster; installs Envoy, Helm, Redis, the rate limit service, Chromium, a registry and Prometheus
-	@echo "installing missing test dependencies: Envoy, Helm and the rate limit service into .envoy/ and, as root, Debian's redis-server, chromium, docker-registry and prometheus"
-	@hack/get-browser.sh && hack/get-debian.sh docker-registry prometheus promtool && envoy=$$(hack/get-envoy.sh) && oldest=$$(hack/get-envoy.sh oldest) && limits=$$(hack/get-ratelimit.sh) && helm=$$(hack/get-helm.sh) && \
+test: ## Run all tests that need no golden cases or cluster; gets Envoy, Helm and the rate limit service and, as root, missing Debian packages
+	@hack/check-tools.sh test
+	@envoy=$$(hack/get-envoy.sh) && oldest=$$(hack/get-envoy.sh oldest) && limits=$$(hack/get-ratelimit.sh) && helm=$$(hack/get-helm.sh) && \
 	ENVOY_BINARY="$$envoy" OLDEST_ENVOY_BINARY="$$oldest" RATELIMIT_BINARY="$$limits" HELM_BINARY="$$helm" cargo test --locked --workspace
 	@echo "not run: ignored tests and golden cases (make score), the CRD check (make crds), cluster tests (make test-cluster)"
 
@@ -82,7 +83,7 @@ conformance: ## Run the Gateway API conformance suite ([PROFILES=…] [TESTS=…
 	tests/cluster-tools/conformance/run.sh
 
 # The scripts in UNLINTED are exempt. Every other script is checked.
-UNLINTED := .ci/run tests/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh get-browser.sh get-envoy.sh \
+UNLINTED := .ci/run tests/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh get-envoy.sh \
 	get-ratelimit.sh image.sh release.py size.py static-agent.sh test-cluster.sh test-krew.sh)
 SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* hack/* hack/*/* tests/cluster-tools/* tests/cluster-tools/*/*))
 LINT_PYTHON := tests/cluster-tools/cluster tests/cluster-tools/bench $(filter %.py,$(SCRIPTS))

@@ -1,29 +1,52 @@
 #!/usr/bin/env bash
-# Installs programs that tests need from Debian's packages. Without root or apt it says so, and those tests fail.
+# Installs the Debian packages that the demo and the tests need. It needs root only if a package is missing.
 #
-#   hack/get-debian.sh PROGRAM...
+#   hack/get-debian.sh PACKAGE...
 #
-# Only the programs are unpacked: the packages would start servers that listen on all addresses.
+# For docker-registry, prometheus and promtool, it only unpacks the program into /usr/local/bin: their packages would
+# start servers that listen on all addresses.
 set -euo pipefail
-missing=()
-for program in "$@"; do command -v "$program" >/dev/null || missing+=("$program"); done
+fail() { echo "error: $1" >&2; exit "${2:-1}"; }
+[ $# != 0 ] || fail "usage: hack/get-debian.sh PACKAGE..." 64
+
+to_install=()
+to_unpack=()
+for package in "$@"; do
+  if type -P "$package" >/dev/null; then continue; fi
+  case $package in
+    docker-registry | prometheus | promtool) to_unpack+=("$package") ;;
+    chromium) to_install+=(chromium fonts-liberation) ;;
+    *) to_install+=("$package") ;;
+  esac
+done
+missing=("${to_install[@]}" "${to_unpack[@]}")
 [ "${#missing[@]}" != 0 ] || exit 0
-without() {
-  echo "the tests that need ${missing[*]} will fail: $1" >&2
-  exit 0
-}
-if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then without "not on PATH"; fi
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-cd "$work"
+command -v apt-get >/dev/null || fail "apt-get is not on PATH. Install ${missing[*]} with your package manager."
+[ "$(id -u)" = 0 ] || fail "installing ${missing[*]} needs root. Run: sudo hack/get-debian.sh $*"
+
+# Runs a command. If it fails, updates the package lists and runs it again.
+with_update() { "$@" || { apt-get update --quiet && "$@"; }; } >&2
+
 download() {
   local program
   for program in "$@"; do
-    # A program can be in the package of another one: older releases of Debian have promtool in prometheus.
-    if apt-cache show "$program" 2>/dev/null | grep '^Package:' >/dev/null; then apt-get download --quiet "$program" || return; fi
+    # Older releases of Debian have promtool in the package prometheus.
+    if [ "$program" = promtool ] && ! apt-cache show promtool 2>/dev/null | grep '^Package:' >/dev/null; then
+      program=prometheus
+    fi
+    apt-get download --quiet "$program" || return
   done
-  compgen -G './*.deb' >/dev/null
 }
-{ download "$@" || { apt-get update --quiet && download "$@"; }; } >&2 || without "cannot download the packages"
-for package in ./*.deb; do dpkg-deb --extract "$package" files; done
-install "${missing[@]/#/files/usr/bin/}" /usr/local/bin/
+
+if [ "${#to_install[@]}" != 0 ]; then
+  with_update apt-get install --yes --quiet --no-install-recommends "${to_install[@]}" ||
+    fail "apt-get could not install ${to_install[*]}"
+fi
+if [ "${#to_unpack[@]}" != 0 ]; then
+  work=$(mktemp -d)
+  trap 'rm -rf "$work"' EXIT
+  cd "$work"
+  with_update download "${to_unpack[@]}" || fail "apt-get could not download ${to_unpack[*]}"
+  for package in ./*.deb; do dpkg-deb --extract "$package" files; done
+  install "${to_unpack[@]/#/files/usr/bin/}" /usr/local/bin/
+fi

@@ -1,7 +1,12 @@
 #!/usr/bin/env bash
-# Prints the path of Helm 4, for the tests of the chart: HELM_BINARY, else `helm` on PATH, else conda-forge's build,
-# which it installs into .envoy/ with micromamba.
+# Prints the path of Helm 4, for the tests of the chart: HELM_BINARY, else `helm` on PATH, else a pinned version in
+# .envoy/. It builds that version with Go, unless micromamba can install conda-forge's build, which is faster.
 set -euo pipefail
+version=4.2.0
+module_checksum=h1:J+0TmTtPK2NuS6z9Z2WOcIX0nGGJylokEZLt0fi0X4U=
+# The build of conda-forge's package for linux-64, and the SHA-256 of its bin/helm.
+conda_build=h519d9b9_0
+conda_checksum=8101057a541c4e16ef20c83f0f4422ee36b4675219a3284125c28af66bec03ba
 cd "$(dirname "$0")/.."
 
 if [ -n "${HELM_BINARY:-}" ]; then
@@ -17,12 +22,20 @@ for binary in "$(command -v helm || true)" "$prefix/bin/helm"; do
   fi
 done
 
-advice="install Helm 4 (https://helm.sh/docs/intro/install/), or set HELM_BINARY to its path"
-command -v micromamba >/dev/null || { echo "error: Helm 4 is missing; $advice" >&2; exit 1; }
-echo "installing Helm 4 from conda-forge" >&2
+install_from_conda_forge() {
+  [ "$(uname -sm)" = "Linux x86_64" ] && command -v micromamba >/dev/null || return
+  echo "installing Helm $version from conda-forge"
+  micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge \
+    "kubernetes-helm=$version=$conda_build" && sha256sum --check --quiet <<<"$conda_checksum  $prefix/bin/helm"
+}
+
 rm -rf "$prefix"
-if ! micromamba create -q -y -p "$prefix" -c conda-forge 'kubernetes-helm=4' >&2 || ! is_helm_4 "$prefix/bin/helm"; then
-  echo "error: micromamba could not install kubernetes-helm 4; $advice" >&2
-  exit 1
+if ! install_from_conda_forge >&2; then
+  rm -rf "$prefix"
+  echo "building Helm $version" >&2
+  if ! hack/get-go-program.sh "helm.sh/helm/v4@v$version" "$module_checksum" ./cmd/helm "$prefix/bin/helm"; then
+    echo "error: could not build Helm. Install Helm 4 (https://helm.sh/docs/intro/install/), or set HELM_BINARY to its path." >&2
+    exit 1
+  fi
 fi
 echo "$prefix/bin/helm"

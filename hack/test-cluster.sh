@@ -44,7 +44,7 @@ suite() {
 HELM_BINARY=$(hack/get-helm.sh)
 was_up=$(hack/cluster.sh is-up)
 mkdir -p "$target/cluster"
-hack/get-debian.sh prometheus promtool
+hack/get-debian.sh prometheus promtool || echo "the tests that need Prometheus will fail" >&2
 timed build
 timed hack/cluster.sh up
 timed hack/cluster.sh images

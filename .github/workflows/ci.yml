@@ -46,11 +46,10 @@ jobs:
         with:
           init-shell: none
           generate-run-shell: false
-      - name: Install Rust, Redis and a registry
+      - name: Install Rust, Redis, a registry and Prometheus
         run: |
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
           sudo apt-get update --quiet
-          sudo apt-get install --yes --no-install-recommends redis-server
-          sudo hack/get-debian.sh docker-registry
+          sudo hack/get-debian.sh redis-server docker-registry prometheus promtool
       - name: Run the checks
         run: ${{ matrix.run }}

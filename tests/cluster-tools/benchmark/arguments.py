@@ -10,7 +10,8 @@ Measure a Gateway API control plane that runs on this machine, through Envoy. Ru
 
 Creates namespace `bench` with one Gateway and one echo Service. For each size, it adds HTTPRoutes until the Gateway
 has that many, and then changes single routes while a client sends requests to another route. It prints one JSON
-object for each size on stdout, and a table with growth factors on stderr. tests/cluster-tools/README.md lists the fields.
+object for each size on stdout, and a table with growth factors on stderr. tests/cluster-tools/README.md lists the
+fields.
 """
 
 EPILOG = """\
